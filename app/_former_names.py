@@ -13,6 +13,9 @@ _MIGRATIONS = ("m0001_tables", "m0002_events", "m0003_erasures", "m0004_outbox_p
 MOVED = {
     **{name: f"messaging.{name}" for name in ("amqp_io", "broker", "confirms", "fanout", "messages", "publishing")},
     **{name: f"runtime.{name}" for name in ("health", "logs", "startup")},
+    **{name: f"api.{name}" for name in ("cancellation", "erasure")},
+    **{name: f"domain.{name}" for name in ("problem", "users")},
+    **{name: f"network.{name}" for name in ("addresses", "resolver")},
     **{f"api.{name}": f"photos.{name}" for name in ("avif", "pictures")},
     **{f"api.photos.{name}": f"photos.{name}" for name in ("avif", "jpeg", "metadata", "pictures")},
     **{f"character.{name}": f"db.{name}" for name in ("database", "migrate", "migrations.env", "tables")},
@@ -22,6 +25,8 @@ MOVED = {
     "api.metadata": "photos.jpeg photos.metadata",
     "builtin_model.download": "photos.download",
     "celery_app": "messaging.configuration celery",
+    "character.rewards": "domain.rewards",
+    "steps.reward": "character.reward_step",
     "worker.tasks": "tasks",
     "model": "model_client.chat",
     "model_errors": "model_client.errors",

@@ -12,12 +12,10 @@ from celery.beat import PersistentScheduler
 from app import topology
 from app.celery import app
 from app.messaging import command_line
-from app.messaging._start_checks import check_application
 from app.messaging.configuration import build_broker_config, check_config
-from app.runtime import _dns
+from app.messaging.start_checks import check_application
 from app.runtime.health import LoopHealth, serve
-from app.runtime.logs import configure_logging
-from app.runtime.startup import freeze_gc
+from app.runtime.startup import configure_untraced_process, freeze_gc
 from app.settings import BeatSettings
 
 _LONGEST_SLEEP_SECONDS = 5
@@ -63,8 +61,7 @@ class Beat(beat.Beat):
 
     def run(self) -> None:
         """Runs until SIGTERM."""
-        configure_logging(self.settings.log_level)
-        _dns.install()
+        configure_untraced_process(self.settings)
         serve(self.health, self.settings.metrics_port)
         freeze_gc()
         super().run()

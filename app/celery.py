@@ -12,19 +12,19 @@ from click import ClickException
 from pydantic import ValidationError
 
 from app.messaging import command_line
-from app.messaging._routes import build_publish_options
 from app.messaging.configuration import build_broker_config, build_task_config
 from app.messaging.messages import check_call, check_chain
 from app.messaging.publishing import Publisher
+from app.messaging.routes import build_publish_options
 from app.settings import BrokerSettings
 
 
 class Application(Celery):
     """Sends each task along its route in app/topology.py, and waits for the broker's confirm."""
 
-    task_cls = "app._base_tasks:BaseTask"
-    backend_cls = "app.messaging._disabled:NoResults"
-    control_cls = "app.messaging._disabled:NoControl"
+    task_cls = "app.steps.base_tasks:BaseTask"
+    backend_cls = "app.messaging.disabled:NoResults"
+    control_cls = "app.messaging.disabled:NoControl"
 
     def __init__(self) -> None:
         super().__init__("app", include=["app.tasks"])
@@ -77,7 +77,7 @@ class Application(Celery):
 
     @cached_property
     def Worker(self) -> Any:
-        return self.subclass_with_self("app.worker._worker:Worker")
+        return self.subclass_with_self("app.worker.worker:Worker")
 
     @cached_property
     def Beat(self) -> Any:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from app import topology
 from app.celery import app
-from app.runtime._caching import cache
+from app.runtime.caching import cache
 from app.settings import (
     BrokerSettings,
     EventBus,
@@ -23,16 +23,16 @@ from app.settings import (
     Settings,
     WebhookWorkerSettings,
 )
-from app.state._resuming import ResumingStore
 from app.state.connection import connect_redis
+from app.state.resuming import ResumingStore
 from app.state.steps import LEASE_SECONDS, StepStore
 from app.tracing.messages import publish_span
 
 if TYPE_CHECKING:
+    from app.character.reward_step import RewardStep
     from app.deadletters.replay import Replayer
     from app.events import RewardGranted
     from app.model_client.chat import ModelClient
-    from app.steps.reward import RewardStep
     from app.webhooks.sending import Sender
 
 _REDIS_CONNECTIONS = 64
@@ -96,7 +96,7 @@ def resuming_store() -> ResumingStore:
 
 @cache
 def rewards() -> "RewardStep":
-    from app.steps.reward import create_reward_step
+    from app.character.reward_step import create_reward_step
 
     settings = _read_settings(RewardWorkerSettings)
     return create_reward_step(settings, publish_reward, only_records=settings.event_bus is EventBus.KAFKA)
@@ -121,7 +121,7 @@ def replayer() -> "Replayer":
 
 @cache
 def webhook_sender() -> "Sender":
-    from app.addresses import read_networks
+    from app.network.addresses import read_networks
     from app.webhooks.sending import Sender
     from app.webhooks.slots import Slots
 

@@ -21,7 +21,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from app import topology
-from app._topology import model_timeout
+from app.topology import model_timeout
 
 ADMINISTRATOR = "administrator"
 _SALT_BYTES = 4

@@ -20,8 +20,7 @@ from pydantic import (
 )
 from pydantic_settings import BaseSettings, NoDecode, SettingsConfigDict
 
-from app._topology import model_timeout
-from app.topology import VHOST
+from app.topology import VHOST, model_timeout
 
 Port = Annotated[int, Field(ge=1, le=65535)]
 

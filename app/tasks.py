@@ -8,9 +8,9 @@ from typing import Any
 from celery import Signature, chain
 
 from app import clients, topology
-from app._base_tasks import BaseTask, StepTask
-from app._failures import Postponed, TemporaryFailure
 from app.celery import app
+from app.messaging.failures import Postponed, TemporaryFailure
+from app.steps.base_tasks import BaseTask, StepTask
 from app.steps.chain import classify_photo, look_up_rule, write_answer
 
 

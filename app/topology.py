@@ -12,6 +12,7 @@ from dataclasses import replace
 from datetime import timedelta
 from itertools import pairwise
 
+from ._topology import model_timeout
 from ._topology.definitions import ApplyTo, Definitions, Policy, PolicyValue
 from ._topology.queues import MIB, UNLIMITED_DELIVERIES, WORK_DELIVERY_LIMIT, DeadLetters, Queue
 from ._topology.routing import DEFAULT_EXCHANGE, Binding, Exchange, ExchangeType, Topic

@@ -5,19 +5,17 @@ IN_CHECKOUT = __package__ == "infra"
 
 if not IN_CHECKOUT:
     from ..app import topology
-    from ..app._topology import model_timeout
     from ..app.gateway.bootstrap import HEALTH_PORT, HEALTH_TLS_PORT, METRICS_PORT, Address, Certificate, Gateway
     from ..app.gateway.bootstrap import build_envoy_bootstrap
     from ..app.gateway.health import DRAIN_SECONDS, _max_drain_seconds
     from ..app.gateway.public import ANSWER_SECONDS, BODY_SECONDS, HTTP_PORT, HTTPS_PORT, IDLE_SECONDS
     from ..app.gateway.public import Tokens, normalize_origins
-    from ..app.topology import ECO2, SERVICES, VHOST
+    from ..app.topology import ECO2, SERVICES, VHOST, model_timeout
 else:
     from app import topology
-    from app._topology import model_timeout
     from app.gateway.bootstrap import HEALTH_PORT, HEALTH_TLS_PORT, METRICS_PORT, Address, Certificate, Gateway
     from app.gateway.bootstrap import build_envoy_bootstrap
     from app.gateway.health import DRAIN_SECONDS, _max_drain_seconds
     from app.gateway.public import ANSWER_SECONDS, BODY_SECONDS, HTTP_PORT, HTTPS_PORT, IDLE_SECONDS
     from app.gateway.public import Tokens, normalize_origins
-    from app.topology import ECO2, SERVICES, VHOST
+    from app.topology import ECO2, SERVICES, VHOST, model_timeout

@@ -8,8 +8,8 @@ from types import FrameType
 import uvicorn
 
 from app.api.app import create_app
-from app.runtime._loop import Loop
 from app.runtime.health import LoopHealth, serve
+from app.runtime.loop import Loop
 from app.runtime.startup import configure_process
 from app.settings import ApiSettings
 

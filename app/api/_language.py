@@ -6,7 +6,7 @@ from typing import Annotated
 from fastapi import Depends, Header, Query, Response
 from pydantic import BeforeValidator, WithJsonSchema
 
-from app._languages import DEFAULT_LANGUAGE, LANGUAGES, Language
+from app.domain.languages import DEFAULT_LANGUAGE, LANGUAGES, Language
 
 FIELD_DESCRIPTION = "The language of the answer: `ko` or `en`. It overrides `Accept-Language`."
 

@@ -21,16 +21,23 @@ from collections.abc import Callable, Iterable
 from amqp.exceptions import AMQPError
 from kombu import Connection
 from kombu.exceptions import OperationalError
+from prometheus_client import Counter
 from redis import RedisError
 
-from app.api.metrics import ABANDONED, RESUMED
+from app import topology
 from app.deadletters.broker import BrokerUnavailable, ConfirmingPublisher, NoSuchQueue, NotAllowed
 from app.messaging.broker import open_connection
-from app.state._ending import EndingStore
-from app.state._resuming import QueuedScan, ResumeResult, ResumingStore
+from app.state.ending import EndingStore
 from app.state.record import Reason
+from app.state.resuming import QueuedScan, ResumeResult, ResumingStore
 
 logger = logging.getLogger(__name__)
+
+RESUMED = Counter("scans_resumed_total", "Scans that were resumed, by the queue that lost their message.", ["queue"])
+ABANDONED = Counter("scans_abandoned_total", "Scans that the API failed, because they were overdue or lost too often.")
+for _task in topology.CHAIN:
+    # Each series starts at 0, because Prometheus would not count its first event as an increase.
+    RESUMED.labels(_task.queue)
 
 _SEARCH_SECONDS = 60
 _CLAIM_SECONDS = 5

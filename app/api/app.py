@@ -9,9 +9,9 @@ from typing import Any
 
 from fastapi import FastAPI
 
-from app._version import VERSION
 from app.api import _items, classify, me, metrics, openapi, page, progress
 from app.api._resumer import Resumer
+from app.api._version import VERSION
 from app.api.dead_letters import HEARTBEAT_SECONDS, DeadLetterConsumer, FailScan
 from app.api.event_stream import StreamingApp
 from app.api.hub import Hub
@@ -22,16 +22,16 @@ from app.api.uploads import Uploads
 from app.api.users import UsersClient
 from app.api.webhooks import WebhookRelay, Webhooks
 from app.celery import app as celery
-from app.messaging._start_checks import check_application
 from app.messaging.broker import broker_connection
 from app.messaging.publishing import Publisher
+from app.messaging.start_checks import check_application
 from app.runtime.startup import freeze_gc
 from app.settings import ApiSettings
-from app.state._ending import EndingStore
-from app.state._resuming import ResumingStore
 from app.state.connection import connect_async, connect_redis
+from app.state.ending import EndingStore
 from app.state.erasure import ErasureStore
 from app.state.record import FinishResult
+from app.state.resuming import ResumingStore
 from app.state.scans import ScanStore, UserLimits
 from app.tracing import close as close_tracing
 

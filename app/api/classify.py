@@ -11,17 +11,17 @@ from fastapi import APIRouter, Header, Request, Response
 from opentelemetry.trace import SpanKind
 from pydantic import BaseModel, Field
 
-from app._languages import Language
 from app.api._language import AcceptLanguage, negotiate_language
 from app.api.metrics import ACCEPTED, POST_ROUTE
 from app.api.problems import Problem, error_responses, overloaded_error, redis_unavailable_error
 from app.api.services import Services, ServicesOfApp
 from app.api.uploads import DOCUMENTED_BODY
+from app.domain.languages import Language
+from app.domain.users import UserIdOfHeader
 from app.runtime.logs import current_task_id
 from app.state.scans import KeyReused, NotOnDisk, OutboxFull, TooManyOpenScans, TooManyScansPerDay, UserLimits
 from app.tracing import names, traceparent
 from app.tracing.spans import current_traceparent, start_span
-from app.users import UserIdOfHeader
 
 logger = logging.getLogger(__name__)
 

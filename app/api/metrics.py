@@ -11,7 +11,6 @@ from redis.exceptions import RedisError
 from starlette.requests import ClientDisconnect
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from app import topology
 from app.api.problems import error_responses
 from app.api.services import ServicesOfApp
 
@@ -28,8 +27,6 @@ ACCEPTED = Counter("scans_accepted_total", "Accepted scans, excluding repeated r
 OUTBOX_ENTRIES = Gauge("scan_outbox_entries", "Accepted scans that are waiting for the broker.")
 OUTBOX_OLDEST_SECONDS = Gauge("scan_outbox_oldest_seconds", "Age of the oldest scan in the outbox.")
 DEAD_LETTERS = Counter("scan_dead_letters_total", "Dead letters of scans, by the outcome for the scan.", ["scan"])
-RESUMED = Counter("scans_resumed_total", "Scans that were resumed, by the queue that lost their message.", ["queue"])
-ABANDONED = Counter("scans_abandoned_total", "Scans that the API failed, because they were overdue or lost too often.")
 STREAMS = Gauge("scan_event_streams", "Event streams that are open.")
 
 UNKNOWN_ROUTE = "other"
@@ -39,8 +36,6 @@ for _status in (202, 500, 503):
     # Each series starts at 0, because Prometheus would not count its first event as an increase.
     REQUESTS.labels(POST_ROUTE, _status)
 SECONDS.labels(POST_ROUTE)
-for _task in topology.CHAIN:
-    RESUMED.labels(_task.queue)
 
 
 class RequestMetricsMiddleware:

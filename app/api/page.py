@@ -11,8 +11,8 @@ from pydantic import BaseModel, Field
 from starlette.responses import Response
 from starlette.staticfiles import StaticFiles
 
-from app._languages import LANGUAGES, Language
 from app.api._language import AcceptLanguage, negotiate_language
+from app.domain.languages import LANGUAGES, Language
 from app.settings import ApiSettings
 
 FILES = Path(__file__).parent.parent / "web"

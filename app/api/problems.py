@@ -13,8 +13,8 @@ from redis.exceptions import OutOfMemoryError, RedisError
 from redis.sentinel import MasterNotFoundError
 from starlette.exceptions import HTTPException
 
-from app.problem import FieldError
-from app.problem import Problem as Problem
+from app.domain.problem import FieldError
+from app.domain.problem import Problem as Problem
 from app.state.replicas import NotReplicated
 
 logger = logging.getLogger(__name__)

@@ -19,13 +19,13 @@ from python_multipart.exceptions import FormParserError
 from python_multipart.multipart import MultipartParser
 from starlette.datastructures import UploadFile
 
-from app._languages import DEFAULT_LANGUAGE, LANGUAGES, Language
-from app.addresses import AddressRefused, check_url
 from app.api._language import FIELD_DESCRIPTION, LanguageField
 from app.api.problems import Problem, overloaded_error
 from app.api.shedding import WAIT_SECONDS, ConcurrencyLimiter
+from app.domain.languages import DEFAULT_LANGUAGE, LANGUAGES, Language
 from app.gateway.public import BODY_BYTES
 from app.gateway.replies import PHOTO_TOO_LARGE
+from app.network.addresses import AddressRefused, check_url
 from app.photos.pictures import DECODERS, PHOTO_FORMATS, DecoderPool, prepare_photo
 from app.state.scans import NewScan
 

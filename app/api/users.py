@@ -8,7 +8,7 @@ from typing import Any
 import grpc
 
 from app.character import character_pb2, character_pb2_grpc
-from app.character.client import FAILING_SECONDS, OPTIONS, _needs_new_channel
+from app.character.client import FAILING_SECONDS, OPTIONS, needs_new_channel
 
 _ANSWER_SECONDS = 2.0
 """A call normally takes about 10 ms."""
@@ -48,7 +48,7 @@ class UsersClient:
             answer = await call
         except grpc.aio.AioRpcError as error:
             is_old = time.monotonic() - self._started_at > FAILING_SECONDS
-            is_failing = _needs_new_channel(error.code(), has_answered=self._has_answered)
+            is_failing = needs_new_channel(error.code(), has_answered=self._has_answered)
             if is_failing and is_old and channel is self._channel:
                 self._open_channel()
                 # Calls on the old channel may run until their timeout.

@@ -2,9 +2,9 @@
 
 from http import HTTPStatus
 
-from app.addresses import AddressRefused, check_receiver, read_networks
 from app.api.problems import Problem
 from app.api.relay import Relay
+from app.network.addresses import AddressRefused, check_receiver, read_networks
 from app.settings import WebhookSettings
 from app.state.record import WEBHOOKS
 from app.tasks import webhook_send

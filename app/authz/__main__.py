@@ -25,10 +25,8 @@ from app.authz.tokens import BadToken, Token, extract_jwt_payload, read_payload
 from app.gateway.public import CLOCK_SKEW_SECONDS
 from app.messaging.broker import broker_connection, open_connection, publish_json
 from app.messaging.confirms import FAILURES
-from app.runtime import _dns
 from app.runtime import health as probes
-from app.runtime.logs import configure_logging
-from app.runtime.startup import freeze_gc
+from app.runtime.startup import configure_untraced_process, freeze_gc
 from app.settings import AuthzSettings
 from app.state.connection import connect_redis
 
@@ -149,8 +147,7 @@ def _store_and_publish_change(settings: AuthzSettings, args: argparse.Namespace)
 
 def serve_auth_checks(settings: AuthzSettings) -> NoReturn:
     """Serves until SIGTERM, and then keeps answering checks for ``drain_seconds``."""
-    configure_logging(settings.log_level)
-    _dns.install()
+    configure_untraced_process(settings)
     stopping = threading.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: stopping.set())

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pydantic import BaseModel, ConfigDict, JsonValue, ValidationError
 
 from app.authz.blocklist import JTI_CHARACTERS
-from app.users import UserId
+from app.domain.users import UserId
 
 
 class BadToken(ValueError):

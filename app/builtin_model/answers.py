@@ -6,7 +6,7 @@ from pydantic import BaseModel
 
 from app import rules
 from app.builtin_model.recognition import Recognition
-from app.character.rewards import Classification
+from app.domain.rewards import Classification
 from app.rules.advice import Guess, advice_for_scan
 from app.rules.catalogue import DEFAULT_LANGUAGE, ITEMS, RULES, Language, Text
 

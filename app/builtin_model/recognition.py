@@ -15,7 +15,7 @@ from app.builtin_model.items import CANDIDATES, ITEM_PROMPTS, NO_WASTE_PROMPTS, 
 from app.builtin_model.siglip import ImageEncoder, Vectors
 from app.photos.pictures import prepare_photo
 from app.rules.advice import Guess
-from app.runtime._caching import cache
+from app.runtime.caching import cache
 
 VECTORS_FILE = Path(__file__).with_name("vectors.npz")
 

@@ -15,8 +15,8 @@ from app import rules
 from app.builtin_model import answers
 from app.builtin_model.admission import Admission, Busy
 from app.builtin_model.weights import REPOSITORY
+from app.domain.problem import Problem
 from app.photos.download import DownloadFailed
-from app.problem import Problem
 
 _REQUEST_BYTES = 4 * 1024 * 1024
 """A photo that the API has shrunk needs less than half of this limit in base64."""

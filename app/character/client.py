@@ -12,7 +12,7 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from opentelemetry.trace import SpanKind
 
 from app.character import character_pb2, character_pb2_grpc
-from app.character.rewards import Character, Reward, RewardRequest, RewardStatus
+from app.domain.rewards import Character, Reward, RewardRequest, RewardStatus
 from app.tracing import names
 from app.tracing.spans import start_span
 from app.tracing.traceparent import KEY
@@ -66,7 +66,7 @@ FAILING_SECONDS = 5.0
 keeps the addresses of dead pods. A new channel resolves at once."""
 
 
-def _needs_new_channel(code: grpc.StatusCode, *, has_answered: bool) -> bool:
+def needs_new_channel(code: grpc.StatusCode, *, has_answered: bool) -> bool:
     """Whether a call that failed with ``code`` is a reason to replace its channel.
 
     A timeout on a channel that has worked is not. The channel drops a dead pod by itself and knows the others, whereas
@@ -150,7 +150,7 @@ class CharacterClient:
         try:
             answer = method(connection)(request, timeout=self._timeout_seconds, wait_for_ready=False, metadata=metadata)
         except grpc.RpcError as error:
-            if _needs_new_channel(error.code(), has_answered=connection.has_answered):
+            if needs_new_channel(error.code(), has_answered=connection.has_answered):
                 self._replace_channel(connection)
             raise
         connection.has_answered = True

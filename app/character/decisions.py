@@ -9,8 +9,8 @@ from sqlalchemy.exc import InternalError
 
 from app.character.catalogue.snapshot import Snapshot
 from app.character.erasure import erase_user, find_last_erasure
-from app.character.rewards import Character, Reward, RewardRequest, RewardStatus
 from app.db.tables import events, reward_decisions
+from app.domain.rewards import Character, Reward, RewardRequest, RewardStatus
 from app.events import Event, RewardGranted, ScanCompleted
 from app.events.store import EventRecordingQuery, event_type
 from app.rules import RECYCLABLE

@@ -16,13 +16,13 @@ from app.character import character_pb2, character_pb2_grpc
 from app.character.catalogue.snapshot import Catalogue, NotLoaded
 from app.character.client import ERASE_USER, GET_USER, GRANT_REWARD, RECORD_SCAN
 from app.character.decisions import AnotherUsersTask, Decisions
-from app.character.rewards import RewardRequest
+from app.domain.rewards import RewardRequest
+from app.domain.users import UserId
 from app.events.my import User
 from app.runtime.logs import current_task_id
 from app.tracing import names
 from app.tracing.spans import Span, start_span
 from app.tracing.traceparent import KEY
-from app.users import UserId
 
 logger = logging.getLogger(__name__)
 

@@ -11,8 +11,8 @@ from typing import Any
 from pydantic import ValidationError
 
 from app import topology
-from app.character.rewards import RewardRequest
 from app.deadletters._selection import Key, build_key
+from app.domain.rewards import RewardRequest
 from app.events import RewardGranted, UnreadableEvent, read_event
 from app.messaging.messages import check_message
 from app.messaging.publishing import PUBLISHED_AT

@@ -18,9 +18,9 @@ from typing import Annotated, Any, ClassVar, Literal, Self, TypeVar, cast
 from pydantic import AwareDatetime, BaseModel, ConfigDict, Field, ValidationError, model_validator
 from pydantic.json_schema import SkipJsonSchema
 
-from app.character.rewards import Character, Classification, TaskId, describe_validation_errors
+from app.domain.rewards import Character, Classification, TaskId, describe_validation_errors
+from app.domain.users import UserId
 from app.tracing.traceparent import KEY, read_traceparent
-from app.users import UserId
 
 CONTENT_TYPE = "application/cloudevents+json"
 

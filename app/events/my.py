@@ -10,8 +10,8 @@ from datetime import datetime
 from sqlalchemy import CTE, Connection, Engine, Table, bindparam, exists, func, or_, select
 from sqlalchemy.dialects.postgresql import Insert, insert
 
-from app.character.rewards import Character
 from app.db.tables import build_conditional_insert, my_scans, user_characters
+from app.domain.rewards import Character
 from app.events import Event, RewardGranted, ScanCompleted
 from app.events.batch import Save
 from app.events.saving import Row, build_user_character_rows, save_transaction, update_if_newer

@@ -7,18 +7,18 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 
 from app import topology
-from app._failures import PermanentFailure, TemporaryFailure
-from app.character.rewards import RewardRequest
+from app.character.reward_step import create_reward_step
 from app.db.database import create_database
+from app.domain.rewards import RewardRequest
 from app.events import ScanCompleted
 from app.events.batch import Outage, Save
 from app.events.my import save_my
 from app.events.saving import save_ownerships, with_tracing
 from app.kafka.consumer import TopicConsumer
+from app.messaging.failures import PermanentFailure, TemporaryFailure
 from app.runtime import startup
 from app.runtime.health import serve
 from app.settings import EventsWorkerSettings
-from app.steps.reward import create_reward_step
 from app.tracing import close as close_tracing
 
 _DATABASE_CONNECTIONS = 2

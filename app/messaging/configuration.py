@@ -11,8 +11,8 @@ from celery import signals
 from kombu.entity import Exchange, Queue
 
 from app import topology
-from app.messaging._routes import TASKS
 from app.messaging.broker import CONNECT_SECONDS, TRANSPORT_OPTIONS, broker_tls, build_broker_url
+from app.messaging.routes import TASKS
 from app.messaging.unsupported import Unsupported
 from app.settings import BrokerSettings
 

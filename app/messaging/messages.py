@@ -7,7 +7,7 @@ from collections.abc import Container, Mapping
 from typing import Any
 
 from app import topology
-from app.messaging._routes import TASKS, find_route
+from app.messaging.routes import TASKS, find_route
 from app.messaging.unsupported import Unsupported, check_options
 
 _USED_HEADERS = (

@@ -21,10 +21,10 @@ from celery.exceptions import Reject
 from kombu.entity import PERSISTENT_DELIVERY_MODE
 from kombu.serialization import dumps
 
-from app.messaging._routes import may_publish
 from app.messaging.broker import broker_connection
 from app.messaging.confirms import FAILURES, Publication, PublisherPool
 from app.messaging.messages import UNUSED_HEADERS
+from app.messaging.routes import may_publish
 from app.messaging.unsupported import Unsupported
 from app.settings import BrokerSettings, WorkerSettings
 from app.tracing.messages import publish_span, with_traceparent

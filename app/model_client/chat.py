@@ -19,7 +19,7 @@ from app.model_client.complaint import SentRequest, read_provider_error
 from app.model_client.content import find_json_objects, find_leading_object, get_content_text
 from app.model_client.errors import MISCONFIGURATIONS, OUTAGES, Action, CallFailed, Cause
 from app.model_client.transport import ConnectionLost, HttpTransport, encode_basic_auth
-from app.runtime._caching import cache
+from app.runtime.caching import cache
 from app.tracing import names
 from app.tracing.spans import start_span
 

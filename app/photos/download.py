@@ -7,8 +7,8 @@ from urllib.parse import urljoin
 from aiohttp import ClientError, ClientResponse, ClientSession, ClientSSLError
 from yarl import URL
 
-from app.addresses import AddressRefused, check_url
-from app.resolver import create_public_connector
+from app.network.addresses import AddressRefused, check_url
+from app.network.resolver import create_public_connector
 
 _BYTES = 10 * 1024 * 1024
 """The same limit applies to uploads."""

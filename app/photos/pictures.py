@@ -17,10 +17,10 @@ from typing import Any, BinaryIO, TypeVar, cast
 import pillow_heif
 from PIL import ExifTags, Image, ImageOps, TiffImagePlugin
 
+from app.domain.problem import Problem
 from app.photos.avif import convert_to_png
 from app.photos.jpeg import JPEG, truncate_after_last_scan
 from app.photos.metadata import split_metadata
-from app.problem import Problem
 
 LONGEST_SIDE = 1024
 """The limit in pixels. Models use a lower resolution than this."""

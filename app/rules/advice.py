@@ -12,7 +12,6 @@ from pydantic import BaseModel, Field
 
 from app.rules import _search, rule_name
 from app.rules._conditions import SPECIAL_RULES
-from app.rules._identification import Identification, identify, list_reported_dangers
 from app.rules._search.phrases import choose_name
 from app.rules.catalogue import (
     CASES,
@@ -28,7 +27,8 @@ from app.rules.catalogue import (
     Method,
     Text,
 )
-from app.runtime._caching import cache
+from app.rules.identification import Identification, identify, list_reported_dangers
+from app.runtime.caching import cache
 
 _LIKELY = 0.1
 """The probability from which a guess adds its warnings and its steps as a case."""

@@ -12,10 +12,10 @@ from typing import Any, Literal, TypeVar
 
 from pydantic import BaseModel, ConfigDict, Field
 
-from app._languages import DEFAULT_LANGUAGE as DEFAULT_LANGUAGE
-from app._languages import LANGUAGES as LANGUAGES
-from app._languages import Language as Language
-from app._languages import Text as Text
+from app.domain.languages import DEFAULT_LANGUAGE as DEFAULT_LANGUAGE
+from app.domain.languages import LANGUAGES as LANGUAGES
+from app.domain.languages import Language as Language
+from app.domain.languages import Text as Text
 from app.rules import RULE_NAMES
 
 _FOLDER = Path(__file__).parent

@@ -10,9 +10,13 @@ from app.settings import ProcessSettings
 
 def configure_process(service: str, settings: ProcessSettings) -> None:
     """Sets up the logging, the DNS fallback and the tracing of the process."""
+    configure_untraced_process(settings)
+    tracing.configure_tracing(service, settings.otel_exporter_otlp_endpoint)
+
+
+def configure_untraced_process(settings: ProcessSettings) -> None:
     configure_logging(settings.log_level)
     _dns.install()
-    tracing.configure_tracing(service, settings.otel_exporter_otlp_endpoint)
 
 
 def freeze_gc() -> None:

@@ -11,7 +11,7 @@ from typing import Any
 
 from redis.asyncio import Redis
 
-from app._languages import get_stored_language
+from app.domain.languages import get_stored_language
 from app.state.connection import LuaScript
 from app.state.record import (
     LANGUAGE_FIELD,

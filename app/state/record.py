@@ -8,7 +8,7 @@ from enum import Enum, StrEnum
 from typing import Any
 from urllib.parse import quote
 
-from app._languages import DEFAULT_LANGUAGE, Language, Text
+from app.domain.languages import DEFAULT_LANGUAGE, Language, Text
 from app.topology import ANSWER, RULE, SCAN_TASKS, VISION
 
 CHANGES_CHANNEL = "task-changes"

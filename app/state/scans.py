@@ -10,7 +10,7 @@ from typing import Any, NamedTuple, cast
 
 from redis.asyncio import Redis
 
-from app._languages import DEFAULT_LANGUAGE, Language, get_stored_language
+from app.domain.languages import DEFAULT_LANGUAGE, Language, get_stored_language
 from app.state.connection import Keys, LuaScript, encode_script_call
 from app.state.record import (
     CALLBACK_FIELD,

@@ -12,7 +12,7 @@ from typing import Any, cast
 
 from redis import Redis, RedisError, TimeoutError
 
-from app._languages import DEFAULT_LANGUAGE, Language, get_stored_language
+from app.domain.languages import DEFAULT_LANGUAGE, Language, get_stored_language
 from app.state.connection import LOST, LuaScript
 from app.state.record import (
     INTERRUPTED_STEPS,

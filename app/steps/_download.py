@@ -11,11 +11,11 @@ from io import BytesIO
 from ipaddress import ip_address
 from urllib.request import getproxies
 
-from app.addresses import AddressRefused, check_url, is_allowed
+from app.domain.problem import Problem
 from app.model_client.errors import RETRY, Action, Cause, Decision
+from app.network.addresses import AddressRefused, check_url, is_allowed
 from app.photos.download import DownloadBlocked, DownloadFailed, download_public_url
 from app.photos.pictures import DECODERS, prepare_photo
-from app.problem import Problem
 from app.state.record import Reason
 from app.steps.running import StepFailed
 

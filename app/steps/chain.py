@@ -88,7 +88,7 @@ def write_answer(scan_id: str, inputs: StepInput) -> StepOutcome:
         wording = _generate_answer(advice, find_insufficiencies(seen, advice.rule, language), seen, inputs)
     result = {**seen, **advice.model_dump(), **wording, "guesses": guesses, "language": language}
     return StepOutcome(
-        # The fields of app.character.rewards.RewardRequest.
+        # The fields of app.domain.rewards.RewardRequest.
         output={
             "task_id": scan_id,
             "user_id": inputs.user,

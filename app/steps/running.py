@@ -12,7 +12,7 @@ from typing import Any, NamedTuple, NoReturn
 from celery.exceptions import Ignore, Reject, Retry
 from redis import RedisError
 
-from app._failures import PermanentFailure, Postponed, ScanFailed, TemporaryFailure, Waiting
+from app.messaging.failures import PermanentFailure, Postponed, ScanFailed, TemporaryFailure, Waiting
 from app.model_client.errors import FAIL, MISCONFIGURATIONS, RETRY, Action, Cause, Decision
 from app.state.record import (
     REWARD_PENDING,
@@ -97,7 +97,7 @@ class StoredOutput(NamedTuple):
 def run_step(step: ScanStep, store: StepStore, scan_id: str, *, may_retry: bool) -> StoredOutput:
     """Runs the step unless it is done or has to be deferred.
 
-    Raises one of the exceptions in app/_failures.py, or Celery's ``Ignore`` if the scan was erased or cancelled.
+    Raises an exception of app/messaging/failures.py, or Celery's ``Ignore`` if the scan was erased or cancelled.
     """
     try:
         return _run_unless_erased(step, store, scan_id, may_retry)

@@ -13,9 +13,9 @@ from functools import partial
 from http import HTTPStatus
 from urllib.parse import SplitResult, urlsplit
 
-from app.addresses import WEBHOOK_PORT, AddressRefused, Network, check_receiver
-from app.resolver import PublicLoop
-from app.runtime._caching import cache
+from app.network.addresses import WEBHOOK_PORT, AddressRefused, Network, check_receiver
+from app.network.resolver import PublicLoop
+from app.runtime.caching import cache
 
 _ANSWER_SECONDS = 15
 """The total timeout of a call, from the DNS lookup to the status line."""

@@ -10,8 +10,8 @@ from urllib.parse import urlsplit
 from pydantic import BaseModel, Field, ValidationError
 from standardwebhooks.webhooks import Webhook as Signer
 
-from app._failures import PermanentFailure, ReceiverBusy, TemporaryFailure
-from app.addresses import AddressRefused, Network, check_receiver
+from app.messaging.failures import PermanentFailure, ReceiverBusy, TemporaryFailure
+from app.network.addresses import AddressRefused, Network, check_receiver
 from app.webhooks.receivers import ReceiverUnavailable, post_webhook
 from app.webhooks.secrets import signing_secret
 from app.webhooks.slots import NoSlot, Slots

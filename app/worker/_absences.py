@@ -16,7 +16,7 @@ from celery.exceptions import Reject
 from redis import RedisError
 
 from app import topology
-from app.state._resuming import ResumingStore
+from app.state.resuming import ResumingStore
 from app.worker._telemetry import get_scan_id
 
 logger = logging.getLogger(__name__)

@@ -11,11 +11,11 @@ from celery.exceptions import Ignore, Reject, Retry
 from prometheus_client import Counter, Gauge, Histogram
 
 from app import topology
-from app._base_tasks import BaseTask
-from app._failures import PermanentFailure, Postponed, ReceiverBusy, ScanFailed, TemporaryFailure, Waiting
+from app.messaging.failures import PermanentFailure, Postponed, ReceiverBusy, ScanFailed, TemporaryFailure, Waiting
 from app.messaging.messages import DELIVERY_COUNT
 from app.messaging.publishing import PUBLISHED_AT
 from app.runtime.logs import current_task_id
+from app.steps.base_tasks import BaseTask
 from app.tracing import names
 from app.tracing.messages import process_span
 from app.tracing.spans import SpanBlock

@@ -7,11 +7,11 @@ from celery import Task
 from celery.utils.imports import symbol_by_name
 
 from app import clients, topology
-from app._base_tasks import BaseTask
-from app.messaging._routes import TASKS, find_route
 from app.messaging.messages import is_built_in
+from app.messaging.routes import TASKS, find_route
 from app.messaging.unsupported import Unsupported
 from app.settings import RewardWorkerSettings, ScanWorkerSettings, WebhookWorkerSettings, WorkerSettings
+from app.steps.base_tasks import BaseTask
 
 
 @dataclass(frozen=True)

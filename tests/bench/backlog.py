@@ -23,7 +23,7 @@ import httpx
 from amqp import Message
 
 from app import topology
-from app.character.rewards import Classification, RewardRequest
+from app.domain.rewards import Classification, RewardRequest
 from app.rules import RECYCLABLE
 from app.state.record import task_key
 from eco2._base.console import say

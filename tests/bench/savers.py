@@ -11,7 +11,7 @@ import httpx
 import psycopg
 
 from app import topology
-from app.character.rewards import Character
+from app.domain.rewards import Character
 from app.events import CONTENT_TYPE, RewardGranted, write_event
 from lab.clients.shell import Shell
 from tests.bench.record import OURS, Figure, Goal, Round, measure_contenders

@@ -56,7 +56,7 @@ class UnpackedImage:
 
     def _command(self, name: str) -> str:
         """Returns the command with which the image's own commit deploys a program."""
-        has_celery_worker = (self._root / "srv/app/worker/_worker.py").exists()
+        has_celery_worker = any(self._root.glob("srv/app/worker/*worker.py"))
         if PROGRAMS[name] == WORKER and not has_celery_worker:
             return f"python -m app.worker {name.removesuffix('-worker')}"
         return PROGRAMS[name]

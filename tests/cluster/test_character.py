@@ -17,7 +17,7 @@ pytestmark = pytest.mark.long
 ASKS_ON = """
 import os, sys, threading, uuid
 from app.character.client import CharacterClient, CharacterUnavailable
-from app.character.rewards import RewardRequest
+from app.domain.rewards import RewardRequest
 client = CharacterClient(os.environ["CHARACTER_HOST"], int(os.environ["CHARACTER_PORT"]), timeout_seconds=2)
 paper = {"major_category": "재활용폐기물", "middle_category": "종이"}
 asked, failed, updated = 0, [], threading.Event()

@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from typing import Any, Self
 
 from app import topology
-from app.character.rewards import Character
+from app.domain.rewards import Character
 from app.events import CONTENT_TYPE, RewardGranted, ScanCompleted, write_event
 from lab.clients.rewards import Pair, RewardRows
 from tests.common.clients import Json, Scans, wait_for

@@ -17,12 +17,12 @@ from urllib.parse import parse_qs, urlsplit
 from celery import signals, states
 from redis import Redis, RedisError
 
-from app._base_tasks import StepTask
 from app.api.relay import Relay
 from app.settings import Settings
 from app.state.connection import connect_redis
 from app.state.record import STEP_OF_QUEUE, task_key
 from app.state.steps import StepStore
+from app.tasks import StepTask
 
 KILLED = 128 + 9
 """The exit code of a container that was killed by SIGKILL."""

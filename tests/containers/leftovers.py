@@ -9,7 +9,7 @@ from redis import Redis
 from app import topology
 from app.deadletters.broker import ConfirmingPublisher
 from app.deadletters.replay import LOCK
-from app.state._ending import EndingStore
+from app.state.ending import EndingStore
 from app.state.record import OUTBOX, REWARD_PENDING, task_key
 from tests.common.clients import wait_for
 from tests.containers.application import REWARDS, WEBHOOKS, WELL_SECONDS, WORKER, Application

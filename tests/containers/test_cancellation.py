@@ -3,8 +3,8 @@
 import pytest
 
 from app import topology
-from app.state._resuming import SEARCH_LOCK
 from app.state.record import task_key
+from app.state.resuming import SEARCH_LOCK
 from tests.common.clients import wait_for
 from tests.containers.application import API, WORKER
 

@@ -12,8 +12,8 @@ import pytest
 
 from app import topology
 from app.character.client import CharacterClient, CharacterUnavailable
-from app.character.rewards import Classification, Reward, RewardRequest, RewardStatus
 from app.db.tables import metadata
+from app.domain.rewards import Classification, Reward, RewardRequest, RewardStatus
 from app.rules import RECYCLABLE
 from tests.common.clients import Broker, Json, wait_for
 from tests.common.processes import frozen

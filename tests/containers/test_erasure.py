@@ -16,10 +16,10 @@ from sqlalchemy import Engine
 from app import topology
 from app.character.client import CharacterClient
 from app.character.erasure import erase_user
-from app.character.rewards import Classification, RewardRequest, RewardStatus
 from app.db.database import create_database
 from app.db.migrate import migrate
 from app.db.tables import metadata
+from app.domain.rewards import Classification, RewardRequest, RewardStatus
 from app.events import CONTENT_TYPE, Event, RewardGranted, read_event, write_event
 from app.events.my import update_projection
 from app.events.saving import save_ownerships, save_user_characters
@@ -321,7 +321,7 @@ from app.character.catalogue.snapshot import Row, Snapshot
 from app.character.database import create_database
 from app.character.decisions import Decisions
 from app.character.migrate import migrate
-from app.character.rewards import RewardRequest
+from app.domain.rewards import RewardRequest
 from app.events import RewardGranted
 from app.savers.saving import save_ownerships, save_user_characters
 from app.settings import PostgresSettings

@@ -10,7 +10,7 @@ import pytest
 
 from app import topology
 from app.character.client import CharacterClient
-from app.character.rewards import Classification, RewardRequest, RewardStatus
+from app.domain.rewards import Classification, RewardRequest, RewardStatus
 from app.rules import RECYCLABLE
 from lab.clients.rewards import RewardRows
 from tests.common.clients import Broker, Json, ModelControl, Scans, wait_for

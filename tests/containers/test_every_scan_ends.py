@@ -15,9 +15,9 @@ import pytest
 
 from app import topology
 from app.api._resumer import Resumer
-from app.state._ending import EndingStore
-from app.state._resuming import MAX_RESUMPTIONS, ResumingStore
+from app.state.ending import EndingStore
 from app.state.record import CHANGES_CHANNEL, task_key
+from app.state.resuming import MAX_RESUMPTIONS, ResumingStore
 from tests.common.clients import ROOT, wait_for
 from tests.common.rewards import CAN, assert_all_granted_once
 from tests.containers.application import WORKER

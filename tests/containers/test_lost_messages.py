@@ -8,8 +8,8 @@ import pytest
 
 from app import topology
 from app.deadletters.broker import ConfirmingPublisher
-from app.state._resuming import SEARCH_LOCK, ResumingStore
 from app.state.record import Step, task_key
+from app.state.resuming import SEARCH_LOCK, ResumingStore
 from lab.clients.rewards import RewardRows
 from tests.common.clients import ModelControl, wait_for
 from tests.common.lost_messages import RESUME_SECONDS, WaitingScans

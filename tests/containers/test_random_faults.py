@@ -1,4 +1,4 @@
-"""Tests the rule of app/steps/_delivery.py with random sequences of lost writes, redeliveries and task outcomes.
+"""Tests the rule of app/steps/delivery.py with random sequences of lost writes, redeliveries and task outcomes.
 
 The tasks run in this process, under the worker's consumer and pool and on a real Redis. A list takes the place of the
 queues, so that the seed alone determines the order of events.
@@ -17,10 +17,9 @@ import redis
 from celery.exceptions import Ignore, Reject, Retry
 
 from app import clients, tasks, topology
-from app._base_tasks import StepTask
-from app._failures import Postponed
 from app.celery import app
 from app.messaging.confirms import PublisherPool
+from app.messaging.failures import Postponed
 from app.messaging.publishing import Publisher
 from app.model_client.errors import (
     BUSY,
@@ -40,6 +39,7 @@ from app.state.record import (
     worker_heartbeat_key,
 )
 from app.state.scans import NewScan, ScanStore
+from app.steps.base_tasks import StepTask
 from app.steps.running import StepFailed, StepOutcome
 from tests.unit.app.brokers import FakeBroker, work
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from app._failures import Postponed
+from app.messaging.failures import Postponed
 from app.steps.chain import ANSWER_FORM, CLASSIFICATION_FORM
 from lab.clients.processes import kill_processes
 from tests.common.clients import Json, ModelControl, Scans, wait_for

@@ -8,8 +8,7 @@ import pytest
 import redis
 
 from app.api import _resumer
-from app.state._ending import EndingStore
-from app.state._resuming import ResumeResult, ResumingStore
+from app.state.ending import EndingStore
 from app.state.record import (
     NEXT_TURN,
     OUTBOX,
@@ -22,6 +21,7 @@ from app.state.record import (
     worker_heartbeat_key,
 )
 from app.state.reopening import ReopeningStore, ReopenResult
+from app.state.resuming import ResumeResult, ResumingStore
 from app.state.scans import NewScan, ScanStore
 from app.state.steps import Lease, LeaseResult, StepStore
 

@@ -6,7 +6,7 @@ import tomllib
 import pytest
 import yaml
 
-from app._version import VERSION
+from app.api._version import VERSION
 from infra.library._versions import OLDEST_PULUMI, RECOMMENDED_PULUMI, format_version
 from infra.library.rabbitmq._versions import NEWEST_IMAGE
 from lab.builder import debian

@@ -7,7 +7,7 @@ from typing import NamedTuple, TypeVar
 
 from app.rules._search.text import Units, extract_initial_consonants, normalize_text, split_units, text_to_keystrokes
 from app.rules.catalogue import ITEMS, Item
-from app.runtime._caching import cache
+from app.runtime.caching import cache
 
 _T = TypeVar("_T")
 

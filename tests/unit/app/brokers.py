@@ -14,8 +14,8 @@ from kombu.exceptions import OperationalError
 from kombu.message import Message
 
 from app.messaging import confirms
-from app.messaging._routes import find_route
 from app.messaging.confirms import Publication, PublisherPool
+from app.messaging.routes import find_route
 from app.worker._returns import resend_redelivered
 from app.worker.consumer import ReportingConsumer
 from app.worker.kinds import WorkerKind

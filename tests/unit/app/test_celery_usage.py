@@ -16,14 +16,14 @@ from kombu import Connection
 from kombu.exceptions import OperationalError
 
 from app import beat, topology
-from app._base_tasks import StepTask
 from app.celery import Application
-from app.messaging._routes import TASKS
 from app.messaging.messages import check_message
+from app.messaging.routes import TASKS
 from app.messaging.unsupported import Unsupported
 from app.runtime import startup
+from app.steps.base_tasks import StepTask
 from app.worker import kinds
-from app.worker._worker import Worker
+from app.worker.worker import Worker
 from tests.common.clients import ROOT
 from tests.unit.app.brokers import FakeBroker
 

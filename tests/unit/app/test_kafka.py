@@ -11,12 +11,12 @@ from uuid import uuid4
 import pytest
 
 from app import topology
-from app._failures import PermanentFailure, TemporaryFailure
 from app.events import CONTENT_TYPE, FORMS, Event, ScanCompleted, write_event
 from app.events.batch import Outage
 from app.kafka import consumer
 from app.kafka.__main__ import make_reward_saver
 from app.kafka.consumer import TopicConsumer
+from app.messaging.failures import PermanentFailure, TemporaryFailure
 
 TOPIC = "scan.completed"
 

@@ -25,7 +25,7 @@ def has_unlocked_cache(source: str) -> bool:
 def test_application_has_no_unlocked_cache() -> None:
     sources = {file: file.read_text(encoding="utf-8") for file in (ROOT / "app").rglob("*.py")}
     unlocked = [str(file) for file, source in sources.items() if "cache" in source and has_unlocked_cache(source)]
-    assert not unlocked, "use app.runtime._caching.cache in these files"
+    assert not unlocked, "use app.runtime.caching.cache in these files"
 
 
 @pytest.mark.parametrize(

@@ -5,8 +5,8 @@ from itertools import product
 import pytest
 
 from app.rules._conditions import CONDITIONS
-from app.rules._identification import decide_rule, identify
 from app.rules.catalogue import ITEMS, RULES, WARNINGS
+from app.rules.identification import decide_rule, identify
 
 HAZARDOUS = "생활계유해폐기물"
 BATTERIES = "재활용폐기물_전지"

@@ -14,11 +14,11 @@ import pytest
 
 from app.api import classify
 from app.character import character_pb2
-from app.character.rewards import Character, Reward, RewardStatus
+from app.character.reward_step import _build_reward_field
+from app.domain.rewards import Character, Reward, RewardStatus
 from app.gateway.replies import build_local_replies
 from app.state.record import Reason, Record, Status, Step, encode_error_field, read_record
 from app.steps.chain import classify_photo, look_up_rule, write_answer
-from app.steps.reward import _build_reward_field
 from app.steps.running import ScanStep, list_changes
 from tests.common.clients import ROOT
 from tests.unit.app.conftest import STEP_INPUT, Api, FakeModel, run_with_model

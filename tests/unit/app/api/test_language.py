@@ -4,12 +4,12 @@ from dataclasses import asdict
 
 import pytest
 
-from app._languages import get_stored_language
 from app.api._language import negotiate_language
 from app.character import character_pb2
-from app.character._translations import localize_character
-from app.character.rewards import Character
+from app.character.translations import localize_character
 from app.db.migrations.versions.m0001_tables import CHARACTERS
+from app.domain.languages import get_stored_language
+from app.domain.rewards import Character
 from tests.common.clients import ROOT
 from tests.unit.app.conftest import Api
 

@@ -10,8 +10,8 @@ from redis import RedisError
 from app import topology
 from app.api import _resumer
 from app.api._resumer import Resumer, select_missing
-from app.state._ending import EndingStore, UnfinishedScan
-from app.state._resuming import QueuedScan, ResumeResult, ResumingStore
+from app.state.ending import EndingStore, UnfinishedScan
+from app.state.resuming import QueuedScan, ResumeResult, ResumingStore
 from tests.common.clients import wait_for
 
 VISION = [QueuedScan(since_ms=number, position=1, task_id=f"vision-{number}") for number in range(4)]

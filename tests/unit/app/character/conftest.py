@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 
 from app.character.catalogue.snapshot import Catalogue, Row
-from app.character.rewards import Classification, RewardRequest
 from app.db.migrations.versions.m0001_tables import CHARACTERS
+from app.domain.rewards import Classification, RewardRequest
 from app.rules import RECYCLABLE
 
 TASK = "0b7f3a52-3f5c-4c61-9a53-0d0c6d3f7a10"

@@ -8,7 +8,7 @@ from sqlalchemy.exc import InternalError, ProgrammingError
 
 from app.character import decisions as module
 from app.character.decisions import AnotherUsersTask, Decision, Decisions
-from app.character.rewards import Character, Reward, RewardStatus
+from app.domain.rewards import Character, Reward, RewardStatus
 from app.events import RewardGranted, ScanCompleted
 from app.events.store import EventRecordingQuery
 from tests.unit.app.character.conftest import TASK, request, row

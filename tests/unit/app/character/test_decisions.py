@@ -4,7 +4,7 @@ import pytest
 
 from app.character.catalogue.snapshot import Catalogue
 from app.character.decisions import find_earned_character
-from app.character.rewards import Character, RewardRequest
+from app.domain.rewards import Character, RewardRequest
 from app.rules import MAJOR_CATEGORIES, RECYCLABLE
 from tests.unit.app.character.conftest import request, row
 

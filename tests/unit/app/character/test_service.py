@@ -18,8 +18,8 @@ from app.character import character_pb2, character_pb2_grpc
 from app.character.catalogue.snapshot import Catalogue, Snapshot
 from app.character.client import SERVICE, CharacterClient, CharacterRefused, CharacterUnavailable, read_reward
 from app.character.decisions import AnotherUsersTask, Decision
-from app.character.rewards import Character, Classification, Reward, RewardRequest, RewardStatus
 from app.character.service import CharacterService
+from app.domain.rewards import Character, Classification, Reward, RewardRequest, RewardStatus
 from app.events.my import CategoryScans, OwnedCharacter, User
 from app.rules import RECYCLABLE
 from tests.unit.app.character.conftest import TASK

@@ -8,8 +8,8 @@ from uuid import uuid4
 import pytest
 
 from app import topology
-from app.character.rewards import Character
 from app.deadletters.message import REPLAYS, WORK_QUEUE
+from app.domain.rewards import Character
 from app.events import CONTENT_TYPE, RewardGranted, write_event
 from app.messaging.publishing import PUBLISHED_AT
 from tests.unit.app.deadletters.conftest import DIED_AT, REWARD, death, reward_letter, task_body

@@ -16,7 +16,7 @@ import pytest
 from jsonschema_rs import validator_for
 
 from app import events
-from app.character.rewards import Character, Classification
+from app.domain.rewards import Character, Classification
 from app.events import CONTENT_TYPE, FORMS, Event, Form, RewardGranted, ScanCompleted, read_event, write_event
 from app.events.__main__ import build_event_schema
 

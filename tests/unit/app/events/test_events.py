@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from app.character.rewards import Character
+from app.domain.rewards import Character
 from app.events import (
     BYTES_MAX,
     CONTENT_TYPE,

@@ -7,14 +7,14 @@ from celery import _state
 from fastapi.testclient import TestClient
 
 from app import topology
-from app._base_tasks import StepTask
 from app.api.app import create_app
 from app.celery import Application
-from app.messaging._routes import TASKS
-from app.messaging._start_checks import check_application
+from app.messaging.routes import TASKS
+from app.messaging.start_checks import check_application
 from app.messaging.unsupported import Unsupported
 from app.runtime import startup
 from app.settings import ApiSettings
+from app.steps.base_tasks import StepTask
 from app.worker.kinds import KINDS
 
 

@@ -15,11 +15,12 @@ from urllib.parse import unquote
 import pytest
 from PIL import Image
 
-from app import addresses, clients, resolver
+from app import clients
 from app.model_client.errors import (
     FAIL,
     RETRY,
 )
+from app.network import addresses, resolver
 from app.photos import download as module
 from app.photos.download import DownloadFailed, download_public_url
 from app.settings import ImageDownloader

@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from app.runtime._caching import cache
+from app.runtime.caching import cache
 
 THREADS = 20
 TIMEOUT_SECONDS = 60

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from app.runtime import _dns
-from app.runtime._loop import Loop
+from app.runtime.loop import Loop
 from tests.certificates import Authority
 from tests.common.clients import wait_for
 from tests.common.platforms import closed_port

@@ -14,7 +14,7 @@ import pytest
 from amqp.exceptions import AccessRefused
 from kombu.exceptions import OperationalError
 
-from app.character.rewards import Character
+from app.domain.rewards import Character
 from app.events import CONTENT_TYPE, RewardGranted, write_event
 from app.events.batch import Outage
 from app.runtime.health import ConsumerHealth

@@ -11,8 +11,8 @@ from sqlalchemy.dialects import postgresql
 from sqlalchemy.exc import DBAPIError, SQLAlchemyError, StatementError, TimeoutError
 
 from app import topology
-from app.character.rewards import Character
 from app.db.database import DatabaseWatch
+from app.domain.rewards import Character
 from app.events import RewardGranted
 from app.events.batch import Outage
 from app.events.saving import (

@@ -5,8 +5,8 @@ import math
 from unittest.mock import Mock
 
 from app import topology
-from app.state._ending import EndingStore
-from app.state._resuming import ResumingStore
+from app.state.ending import EndingStore
+from app.state.resuming import ResumingStore
 
 
 def fake_redis(*pages, outbox=()):

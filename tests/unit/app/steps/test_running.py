@@ -7,7 +7,7 @@ from celery.exceptions import Ignore
 from redis.exceptions import ConnectionError
 
 from app import topology
-from app._failures import PermanentFailure, Postponed, ScanFailed, TemporaryFailure, Waiting
+from app.messaging.failures import PermanentFailure, Postponed, ScanFailed, TemporaryFailure, Waiting
 from app.model_client.errors import (
     BUSY,
     RETRY,

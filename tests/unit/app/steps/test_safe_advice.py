@@ -9,13 +9,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from app import rules
-from app.character.rewards import RewardRequest
+from app.domain.rewards import RewardRequest
 from app.rules._conditions import CONDITIONS
-from app.rules._identification import decide_rule, list_insufficiencies
 from app.rules._search.phrases import PHRASES, read_name
 from app.rules._search.vocabulary import VOCABULARY
 from app.rules.advice import Guess, advice_for_item, advice_for_scan
 from app.rules.catalogue import CASES, ITEMS, LANGUAGES, METHODS, RULES, WARNINGS
+from app.rules.identification import decide_rule, list_insufficiencies
 from app.state.record import Step
 from app.steps._forms import DisposalAnswer, WasteClassification
 from app.steps.chain import classify_photo, look_up_rule, write_answer

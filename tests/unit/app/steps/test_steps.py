@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from app.character.rewards import Classification, RewardRequest
+from app.domain.rewards import Classification, RewardRequest
 from app.model_client.errors import (
     FAIL,
     RETRY,

@@ -18,22 +18,22 @@ from opentelemetry.trace import SpanKind
 from pydantic import BaseModel
 
 from app import clients, topology
-from app._base_tasks import StepTask
-from app._failures import PermanentFailure, TemporaryFailure
 from app.api.relay import Relay
 from app.celery import Application
 from app.character import character_pb2_grpc
 from app.character.client import CharacterClient, CharacterRefused
 from app.character.decisions import Decision as Decided
-from app.character.rewards import Character, Classification, Reward, RewardRequest, RewardStatus
 from app.character.service import CharacterService
+from app.domain.rewards import Character, Classification, Reward, RewardRequest, RewardStatus
 from app.events import CONTENT_TYPE, RewardGranted, read_event, write_event
 from app.events.my import User
 from app.events.saving import with_tracing
+from app.messaging.failures import PermanentFailure, TemporaryFailure
 from app.model_client.chat import ModelClient
 from app.model_client.errors import (
     CallFailed,
 )
+from app.steps.base_tasks import StepTask
 from app.tasks import scan_chain
 from app.tracing import names
 from app.tracing.spans import start_span

@@ -14,8 +14,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from standardwebhooks.webhooks import Webhook as Library
 
-from app._failures import PermanentFailure, TemporaryFailure
-from app.addresses import read_networks
+from app.messaging.failures import PermanentFailure, TemporaryFailure
+from app.network.addresses import read_networks
 from app.webhooks import receivers
 from app.webhooks.receivers import ReceiverUnavailable, read_status
 from app.webhooks.secrets import signing_secret

@@ -10,8 +10,8 @@ import pytest
 from standardwebhooks.webhooks import Webhook as Library
 
 from app import clients
-from app._failures import PermanentFailure, ReceiverBusy, TemporaryFailure
-from app.addresses import AddressRefused, check_receiver, read_networks
+from app.messaging.failures import PermanentFailure, ReceiverBusy, TemporaryFailure
+from app.network.addresses import AddressRefused, check_receiver, read_networks
 from app.tasks import webhook_send
 from app.webhooks import receivers, sending
 from app.webhooks.secrets import signing_secret

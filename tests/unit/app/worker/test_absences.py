@@ -8,7 +8,7 @@ from celery.exceptions import Reject
 from redis import RedisError
 
 from app import clients, tasks, topology
-from app._failures import PermanentFailure, TemporaryFailure
+from app.messaging.failures import PermanentFailure, TemporaryFailure
 from app.steps.running import StepOutcome
 from app.worker._absences import AbsenceReporter
 from tests.unit.app.brokers import FakeBroker, work

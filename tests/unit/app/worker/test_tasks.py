@@ -13,8 +13,8 @@ from prometheus_client import REGISTRY
 from redis import RedisError
 
 from app import clients, tasks, topology
-from app._failures import Postponed, ReceiverBusy, TemporaryFailure
 from app.messaging.confirms import PublisherPool
+from app.messaging.failures import Postponed, ReceiverBusy, TemporaryFailure
 from app.messaging.publishing import WorkerPublisher
 from app.messaging.unsupported import Unsupported
 from app.model_client.errors import (

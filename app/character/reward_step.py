@@ -12,12 +12,12 @@ from typing import Any, TypeVar
 from pydantic import ValidationError
 from redis import RedisError
 
-from app._failures import PermanentFailure, TemporaryFailure
-from app._languages import Language
-from app.character._translations import localize_character
 from app.character.client import CharacterClient, CharacterRefused, CharacterUnavailable
-from app.character.rewards import Reward, RewardRequest, RewardStatus, describe_validation_errors
+from app.character.translations import localize_character
+from app.domain.languages import Language
+from app.domain.rewards import Reward, RewardRequest, RewardStatus, describe_validation_errors
 from app.events import RewardGranted
+from app.messaging.failures import PermanentFailure, TemporaryFailure
 from app.settings import RewardSettings
 from app.state.connection import connect_redis
 from app.state.steps import RewardStore

@@ -5,7 +5,7 @@ from typing import NamedTuple, cast
 
 from redis import Redis
 
-from app._languages import get_stored_language
+from app.domain.languages import get_stored_language
 from app.state.connection import LuaScript
 from app.state.record import (
     LANGUAGE_FIELD,

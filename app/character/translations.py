@@ -4,8 +4,8 @@ Translations are looked up by text, not by code, so a text that an operator has 
 A language model wrote the English texts.
 """
 
-from app._languages import Language, Text
-from app.character.rewards import Character
+from app.domain.languages import Language, Text
+from app.domain.rewards import Character
 
 _TEXTS = (
     Text("이코", "Eco"),

@@ -10,10 +10,10 @@ from kombu.message import Message
 from kombu.utils.encoding import str_to_bytes
 
 from app import clients
-from app._base_tasks import StepTask
-from app.messaging._routes import build_publish_options, fit_countdown, may_publish
 from app.messaging.messages import check_message, drop_broker_headers, select_custom_headers
-from app.steps._delivery import StepDelivery
+from app.messaging.routes import build_publish_options, fit_countdown, may_publish
+from app.steps.base_tasks import StepTask
+from app.steps.delivery import StepDelivery
 from app.worker._returns import REDELIVERED
 from app.worker._telemetry import EXPECTED_FAILURES, REJECTED
 

@@ -11,12 +11,12 @@ from celery import exceptions
 from redis.exceptions import ConnectionError
 
 from app import clients
-from app._failures import PermanentFailure, TemporaryFailure
 from app.character.client import CharacterRefused, CharacterUnavailable
-from app.character.rewards import Character, Reward, RewardRequest, RewardStatus
+from app.character.reward_step import RewardStep
+from app.domain.rewards import Character, Reward, RewardRequest, RewardStatus
 from app.events import RewardGranted
+from app.messaging.failures import PermanentFailure, TemporaryFailure
 from app.state.record import Status, Step, read_record
-from app.steps.reward import RewardStep
 
 TASK = "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b3c"
 CAN = {"major_category": "재활용폐기물", "middle_category": "금속류", "minor_category": "알루미늄캔"}

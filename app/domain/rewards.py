@@ -8,7 +8,7 @@ from uuid import UUID
 
 from pydantic import AfterValidator, AwareDatetime, BaseModel, ConfigDict, Field, Strict, ValidationError
 
-from app.users import UserId
+from app.domain.users import UserId
 
 
 class RewardStatus(StrEnum):

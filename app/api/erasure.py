@@ -10,10 +10,10 @@ from pydantic import TypeAdapter, ValidationError
 from redis.exceptions import RedisError
 
 from app.api.users import UsersClient
+from app.domain.users import UserId
 from app.settings import ApiSettings
 from app.state.connection import connect_async
 from app.state.erasure import ErasureStore
-from app.users import UserId
 
 _CLOCK_SKEW_SECONDS = 0.25
 """How far a worker's clock may be ahead of PostgreSQL's."""

@@ -12,8 +12,8 @@ from collections.abc import Sequence
 from redis.exceptions import RedisError
 
 from app.settings import RedisSettings
-from app.state._ending import EndingStore, UnfinishedScan
 from app.state.connection import connect_redis
+from app.state.ending import EndingStore, UnfinishedScan
 
 _USERS_SHOWN = 10
 

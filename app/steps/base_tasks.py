@@ -6,8 +6,8 @@ from celery import Celery, Signature, Task
 from celery.exceptions import Ignore, Reject
 
 from app import clients, topology
-from app._failures import Postponed
-from app.messaging._routes import find_route, fit_countdown
+from app.messaging.failures import Postponed
+from app.messaging.routes import find_route, fit_countdown
 from app.messaging.unsupported import Unsupported
 from app.state.record import STEP_OF_QUEUE
 from app.steps.running import ScanStep, Work, run_step
@@ -18,7 +18,7 @@ _DELIVERY_OPTIONS = frozenset(("queue", "exchange", "routing_key", "priority", "
 class BaseTask(Task):
     """The default base of ``@app.task``. Its retries wait in the broker, so they occupy no worker."""
 
-    Request = "app.worker._request:SettlingRequest"
+    Request = "app.worker.request:SettlingRequest"
 
     @property
     def route(self) -> topology.Task:

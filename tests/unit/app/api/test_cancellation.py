@@ -5,8 +5,8 @@ from unittest.mock import create_autospec
 import pytest
 from redis import RedisError
 
-from app import cancellation
-from app.state._ending import EndingStore, UnfinishedScan
+from app.api import cancellation
+from app.state.ending import EndingStore, UnfinishedScan
 
 USERS = {"a": "jun", "b": "minji", "c": "minji"}
 

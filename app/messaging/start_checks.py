@@ -10,9 +10,9 @@ from typing import Any
 from celery import Celery, Task
 from celery.app.task import extract_exec_options
 
-from app.messaging._routes import build_publish_options, find_route, may_publish
 from app.messaging.configuration import build_task_config, check_config
 from app.messaging.messages import check_call, is_built_in
+from app.messaging.routes import build_publish_options, find_route, may_publish
 from app.messaging.unsupported import NO_RESULTS, Unsupported, check_options
 
 logger = logging.getLogger(__name__)

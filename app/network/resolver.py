@@ -14,7 +14,7 @@ from aiohttp import TCPConnector
 from aiohttp.abc import ResolveResult
 from aiohttp.resolver import ThreadedResolver
 
-from app.addresses import AddressRefused, Network, is_allowed
+from app.network.addresses import AddressRefused, Network, is_allowed
 
 
 def create_public_connector() -> TCPConnector:

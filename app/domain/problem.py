@@ -1,4 +1,4 @@
-"""The exception that rejects a request. It is outside ``api`` because the built-in model raises it without FastAPI."""
+"""The exception that rejects a request. It needs no FastAPI, because the built-in model raises it too."""
 
 from dataclasses import dataclass
 from http import HTTPStatus

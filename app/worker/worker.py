@@ -11,9 +11,9 @@ from celery.apps import worker
 
 from app import clients, tracing
 from app.messaging import command_line
-from app.messaging._start_checks import check_application
 from app.messaging.configuration import build_broker_config, check_config
 from app.messaging.publishing import WorkerPublisher
+from app.messaging.start_checks import check_application
 from app.runtime import startup
 from app.runtime.health import serve
 from app.worker._absences import CHAIN_TASKS, AbsenceReporter

@@ -1,0 +1,1 @@
+"""Keeps requests for user-supplied URLs out of private networks."""
