@@ -242,7 +242,7 @@ lock: $(VENV)/installed ## Regenerate the lock files, with hashes
 	@$(UV) compile $(LOCK_FLAGS) --no-annotate --python-version 3.11 --constraint requirements.lock lab/extras/requirements.in -o lab/extras/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.13 lab/envoy/requirements.in -o lab/envoy/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/render/requirements.in -o tests/render/requirements.lock
-	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/containers/ollama/requirements.in -o tests/containers/ollama/requirements.lock
+	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/containers/support/ollama/requirements.in -o tests/containers/support/ollama/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/aws/requirements.in -o tests/aws/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/bench/requirements.in -o tests/bench/requirements.lock
 	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 --no-emit-package openvino-telemetry tests/bench/model/requirements.in -o tests/bench/model/requirements.lock

@@ -10,7 +10,7 @@ from tests.bench.photo import NOTE, photo
 from tests.bench.pipeline import ANSWER_SECONDS, VISION_SECONDS
 from tests.bench.record import Figure, single_figure
 from tests.common.clients import Scans
-from tests.containers.application import Application
+from tests.containers.support.application import Application
 
 STEPS = "time to the steps"
 REPLY = "time to the reply"

@@ -30,7 +30,7 @@ from eco2._base.console import say
 from tests.common.clients import ROOT, wait_for
 from tests.common.processes import frozen, group_seconds
 from tests.common.rewards import CELERY, celery_headers, submit_until_accepted, task_body
-from tests.containers.application import REWARDS, WORKER, Application, instance_name
+from tests.containers.support.application import REWARDS, WORKER, Application, instance_name
 
 SCANS = 500
 WAITING_REWARDS = 1000

@@ -27,8 +27,8 @@ from tests.bench import starts
 from tests.common.clients import ROOT
 from tests.common.load import Load
 from tests.common.processes import group_seconds
-from tests.containers import application
-from tests.containers.application import Application
+from tests.containers.support import application
+from tests.containers.support.application import Application
 
 PER_SECOND = 20
 SECONDS = 20

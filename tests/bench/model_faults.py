@@ -27,9 +27,9 @@ from app import topology
 from tests.common.clients import ROOT, Broker, Scans, wait_for
 from tests.common.releases import Release
 from tests.common.rewards import CAN
-from tests.containers.application import API, APP_SERVICES, GATEWAY, WEBHOOKS, WORKER, Application
-from tests.containers.fragile_model import CRASHES, HARMLESS, FragileModel, Front
-from tests.containers.local_services import LocalService, run_locally
+from tests.containers.support.application import API, APP_SERVICES, GATEWAY, WEBHOOKS, WORKER, Application
+from tests.containers.support.fragile_model import CRASHES, HARMLESS, FragileModel, Front
+from tests.containers.support.local_services import LocalService, run_locally
 
 LIMIT_SECONDS = 300
 """A scan that has not ended by this time, or half of it after the last fault or upload, counts as unfinished."""

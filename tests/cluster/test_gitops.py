@@ -30,7 +30,7 @@ from tests.common import manual
 from tests.common.broker_series import require_next_broker
 from tests.common.clients import ROOT, Scans, wait_for
 from tests.common.rewards import CAN
-from tests.containers.checkouts import clone
+from tests.containers.support.checkouts import clone
 
 pytestmark = pytest.mark.long
 

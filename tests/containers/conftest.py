@@ -17,9 +17,9 @@ from lab.clients.rewards import RewardRows
 from tests.common.broker_series import require_next_broker
 from tests.common.clients import Broker, ModelControl, Scans
 from tests.common.pages import PHONE, ScanPage, chromium
-from tests.containers.application import BEAT, Application, instance_name
-from tests.containers.leftovers import remove_leftovers
-from tests.containers.privileges import needs_root
+from tests.containers.support.application import BEAT, Application, instance_name
+from tests.containers.support.leftovers import remove_leftovers
+from tests.containers.support.privileges import needs_root
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -18,9 +18,9 @@ from app.photos.pictures import LONGEST_SIDE, MIN_DECODED_SIDE
 from app.state.record import Step, photo_key
 from tests.common.clients import ROOT, Json, ModelControl, Scans, wait_for
 from tests.common.raw_http import raw_connection
-from tests.containers.application import API, Application
-from tests.containers.fault_hooks import Point
-from tests.containers.faults import Faults
+from tests.containers.support.application import API, Application
+from tests.containers.support.fault_hooks import Point
+from tests.containers.support.faults import Faults
 
 pytestmark = pytest.mark.long
 

@@ -34,7 +34,7 @@ from app.state.scans import (
 )
 from app.state.steps import Lease, StepStore
 from tests.common.clients import ModelControl, Scans, wait_for
-from tests.containers.application import API, Application
+from tests.containers.support.application import API, Application
 
 DATABASE = 1
 DAY_SECONDS = 24 * 3600

@@ -18,8 +18,8 @@ from app.state.record import OUTBOX, step_key, task_key
 from tests.common.additions import ADDED_STEPS
 from tests.common.clients import ROOT, wait_for
 from tests.common.load import Load
-from tests.containers.application import API, WORKER
-from tests.containers.local_services import run_locally
+from tests.containers.support.application import API, WORKER
+from tests.containers.support.local_services import run_locally
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("clean_queues")]
 

@@ -17,7 +17,7 @@ from app.authz.blocklist import BlockStore
 from app.authz.external_auth_pb2 import CheckRequest
 from app.authz.external_auth_pb2_grpc import AuthorizationStub
 from tests.common.clients import Broker, wait_for
-from tests.containers.application import AUTHZ, Application
+from tests.containers.support.application import AUTHZ, Application
 
 pytestmark = pytest.mark.long
 

@@ -13,7 +13,7 @@ import pytest
 from app.gateway.public import BODY_SECONDS, HEAD_SECONDS
 from tests.common.clients import ROOT, Scans
 from tests.common.raw_http import RawResponse, raw_connection
-from tests.containers.application import API, Application
+from tests.containers.support.application import API, Application
 
 USER = {"X-User-ID": "tester"}
 ADDRESS = "https://x.example.com/a.jpg"

@@ -3,7 +3,7 @@
 from infra.library.rabbitmq.cluster import RAFT_WAL_BYTES
 from lab.builder.images import get_selected_series
 from tests.common.clients import Broker
-from tests.containers.application import Application
+from tests.containers.support.application import Application
 
 
 def test_broker_runs_the_selected_series(broker: Broker) -> None:

@@ -16,7 +16,7 @@ from lab.builder.building import build_application_images
 from lab.builder.images import NEXT_BROKER, OLD_BROKER, SERIES_VARIABLE
 from tests.common.broker_series import require_next_broker
 from tests.common.clients import wait_for
-from tests.containers.application import Application
+from tests.containers.support.application import Application
 
 pytestmark = pytest.mark.long
 

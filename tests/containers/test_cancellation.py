@@ -6,7 +6,7 @@ from app import topology
 from app.state.record import task_key
 from app.state.resuming import SEARCH_LOCK
 from tests.common.clients import wait_for
-from tests.containers.application import API, WORKER
+from tests.containers.support.application import API, WORKER
 
 pytestmark = pytest.mark.usefixtures("clean_queues")
 

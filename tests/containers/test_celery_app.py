@@ -22,8 +22,8 @@ from infra.library.celery import _vhost
 from infra.library.celery.arguments import Beat
 from tests.certificates import Authority, Certificate
 from tests.common.clients import wait_for
-from tests.containers.application import Application
-from tests.containers.celery_shop import (
+from tests.containers.support.application import Application
+from tests.containers.support.celery_shop import (
     DEFAULT,
     IMPATIENT,
     PROBE_TIMEOUT_SECONDS,

@@ -8,7 +8,7 @@ from celery import Celery
 from app import topology
 from tests.common.clients import Broker, ModelControl, Scans, wait_for
 from tests.common.rewards import CAN
-from tests.containers.application import BEAT, REWARDS, WORKER, Application
+from tests.containers.support.application import BEAT, REWARDS, WORKER, Application
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("clean_queues")]
 

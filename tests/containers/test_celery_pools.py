@@ -8,8 +8,8 @@ import pytest
 
 from infra.library.celery.arguments import Worker
 from tests.common.clients import wait_for
-from tests.containers.application import Application
-from tests.containers.celery_shop import (
+from tests.containers.support.application import Application
+from tests.containers.support.celery_shop import (
     DEFAULT,
     IMPATIENT,
     PROBE_TIMEOUT_SECONDS,

@@ -17,8 +17,8 @@ import pytest
 from infra.library.celery import _hook, _vhost
 from infra.library.celery.arguments import Beat, Worker
 from tests.common.clients import wait_for
-from tests.containers.application import API, Application
-from tests.containers.celery_shop import (
+from tests.containers.support.application import API, Application
+from tests.containers.support.celery_shop import (
     DEFAULT,
     IMPATIENT,
     PROBE_TIMEOUT_SECONDS,

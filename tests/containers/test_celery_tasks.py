@@ -9,8 +9,8 @@ import pytest
 from app import topology
 from tests.common.clients import ROOT, wait_for
 from tests.common.rewards import CAN, CELERY
-from tests.containers.application import REWARDS
-from tests.containers.local_services import run_locally
+from tests.containers.support.application import REWARDS
+from tests.containers.support.local_services import run_locally
 
 QUEUE = topology.DEFAULT_QUEUE
 DEAD = topology.dead_letter_queue(QUEUE)
@@ -25,7 +25,7 @@ def no_other_worker(application):
 
 @pytest.fixture
 def worker(application, broker):
-    command = "celery -A tests.containers.faulty_tasks worker -l debug"
+    command = "celery -A tests.containers.support.faulty_tasks worker -l debug"
     with run_locally(application, REWARDS, ROOT, command) as running:
         yield running
     for queue in (QUEUE, DEAD):

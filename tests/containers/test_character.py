@@ -17,7 +17,7 @@ from app.domain.rewards import Classification, Reward, RewardRequest, RewardStat
 from app.rules import RECYCLABLE
 from tests.common.clients import Broker, Json, wait_for
 from tests.common.processes import frozen
-from tests.containers.application import CHARACTER, Application
+from tests.containers.support.application import CHARACTER, Application
 
 BOTH = (CHARACTER, "character-2")
 GRPC_PORT = 50051

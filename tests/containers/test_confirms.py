@@ -9,7 +9,7 @@ from amqp import Channel, Message
 from amqp.exceptions import ChannelError, FrameSyntaxError, MessageNacked, NotFound
 
 from app.messaging.confirms import Publication, PublisherPool
-from tests.containers.application import Application
+from tests.containers.support.application import Application
 
 
 @pytest.fixture

@@ -13,9 +13,9 @@ from app.state.record import WORKER_STEPS, Step, step_key, task_key
 from app.steps.chain import ANSWER_FORM, CLASSIFICATION_FORM
 from tests.common.clients import Broker, Event, ModelControl, Scans, wait_for
 from tests.common.processes import frozen
-from tests.containers.application import WORKER, Application
-from tests.containers.fault_hooks import Action, Point
-from tests.containers.faults import CAN, Faults, fault_url
+from tests.containers.support.application import WORKER, Application
+from tests.containers.support.fault_hooks import Action, Point
+from tests.containers.support.faults import CAN, Faults, fault_url
 
 STEP_POINTS = (Point.BEGUN, Point.ANSWERED, Point.STORED, Point.PUBLISHED)
 TIMEOUT_SECONDS = 90

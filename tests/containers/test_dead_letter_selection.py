@@ -14,9 +14,9 @@ import pytest
 from app import topology
 from infra.library.celery import _vhost
 from tests.common.clients import wait_for
-from tests.containers import celery_shop
-from tests.containers.alarms import disk_alarm
-from tests.containers.application import REWARDS, Application
+from tests.containers.support import celery_shop
+from tests.containers.support.alarms import disk_alarm
+from tests.containers.support.application import REWARDS, Application
 
 ID = re.compile("[0-9a-f-]{36}")
 

@@ -16,7 +16,7 @@ from app import topology
 from app.state.record import Status, Step, task_key
 from tests.common.clients import Broker, Json, ModelControl, Scans, wait_for
 from tests.common.rewards import CAN
-from tests.containers.application import API, REWARDS, WORKER, Application
+from tests.containers.support.application import API, REWARDS, WORKER, Application
 
 pytestmark = pytest.mark.usefixtures("clean_queues")
 

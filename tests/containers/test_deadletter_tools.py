@@ -19,8 +19,8 @@ from lab.clients.processes import kill_processes
 from lab.clients.rewards import RewardRows
 from tests.common.clients import Broker, Json, ModelControl, Scans, wait_for
 from tests.common.rewards import CAN
-from tests.containers.application import REWARDS, Application
-from tests.containers.leftovers import no_replay
+from tests.containers.support.application import REWARDS, Application
+from tests.containers.support.leftovers import no_replay
 
 pytestmark = pytest.mark.usefixtures("clean_queues", "no_scheduled_replay")
 

@@ -24,8 +24,8 @@ from app.events.saving import save_ownerships
 from app.rules import RECYCLABLE
 from app.settings import EventBus
 from tests.common.clients import wait_for
-from tests.containers.application import Application
-from tests.containers.postgres_failover import read_postgres_settings
+from tests.containers.support.application import Application
+from tests.containers.support.postgres_failover import read_postgres_settings
 
 GRANTED, OWNED, NONE = RewardStatus.GRANTED, RewardStatus.OWNED, RewardStatus.NONE
 PAPER = "종이"

@@ -8,9 +8,9 @@ import pytest
 from eco2._base.paths import Checkout
 from eco2._cli.containers import project
 from eco2._cli.containers.engine import find_engine
-from tests.containers.application import free_ports, instance_name
-from tests.containers.checkouts import clone, run_shell
-from tests.containers.live_edits import TASK_BODY, DevSession, check_edit_and_recovery, make_dev
+from tests.containers.support.application import free_ports, instance_name
+from tests.containers.support.checkouts import clone, run_shell
+from tests.containers.support.live_edits import TASK_BODY, DevSession, check_edit_and_recovery, make_dev
 
 pytestmark = pytest.mark.long
 

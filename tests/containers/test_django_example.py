@@ -9,7 +9,7 @@ import pytest
 
 from tests.common.clients import ROOT, wait_for
 from tests.common.word_count import submit, wait_for_count, web_client
-from tests.containers.pods import Pods, running_pods
+from tests.containers.support.pods import Pods, running_pods
 from tests.unit.conftest import UNSET, record
 
 pytestmark = [pytest.mark.long, pytest.mark.privileged]

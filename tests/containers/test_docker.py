@@ -12,9 +12,9 @@ from infra.library.rabbitmq._versions import NEWEST_IMAGE, NEWEST_SERIES
 from tests.common import manual
 from tests.common.clients import ROOT, wait_for
 from tests.common.releases import RELEASES
-from tests.containers.checkouts import NO_PROXY_THERE
-from tests.containers.docker_engine import WEIGHTS, Docker, running_docker
-from tests.containers.live_edits import check_edit_and_recovery, make_dev
+from tests.containers.support.checkouts import NO_PROXY_THERE
+from tests.containers.support.docker_engine import WEIGHTS, Docker, running_docker
+from tests.containers.support.live_edits import check_edit_and_recovery, make_dev
 
 pytestmark = pytest.mark.privileged
 

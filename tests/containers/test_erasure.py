@@ -31,7 +31,7 @@ from lab.clients.rewards import RewardRows
 from tests.common.clients import Broker, ModelControl, Scans, wait_for
 from tests.common.releases import POSTGRES_FORMATS
 from tests.common.rewards import CAN, CELERY, EVENT, UNKNOWN, celery_headers, reward_of, task_body
-from tests.containers.application import API, CHARACTER, COPIES, OWNERSHIPS, REWARDS, WORKER, Application
+from tests.containers.support.application import API, CHARACTER, COPIES, OWNERSHIPS, REWARDS, WORKER, Application
 
 GRPC_PORT = 50051
 TABLES = {"events", "my_scans", "reward_decisions", "character_ownerships", "user_characters"}

@@ -15,7 +15,7 @@ from app.rules import RECYCLABLE
 from lab.clients.rewards import RewardRows
 from tests.common.clients import Broker, Json, ModelControl, Scans, wait_for
 from tests.common.rewards import CAN, CELERY, UNKNOWN, assert_all_granted_once, celery_headers, submit, task_body
-from tests.containers.application import CHARACTER, REWARDS, Application
+from tests.containers.support.application import CHARACTER, REWARDS, Application
 
 GRPC_PORT = 50051
 COMPLETED = "scan.completed.v1"

@@ -20,9 +20,9 @@ from app.state.record import CHANGES_CHANNEL, task_key
 from app.state.resuming import MAX_RESUMPTIONS, ResumingStore
 from tests.common.clients import ROOT, wait_for
 from tests.common.rewards import CAN, assert_all_granted_once
-from tests.containers.application import WORKER
-from tests.containers.fragile_model import CRASHES, ERRS, HARMLESS, FragileModel, Front
-from tests.containers.local_services import run_locally
+from tests.containers.support.application import WORKER
+from tests.containers.support.fragile_model import CRASHES, ERRS, HARMLESS, FragileModel, Front
+from tests.containers.support.local_services import run_locally
 
 MAX_CRASHES = 4
 MAX_CALLS_PER_STEP = 7
@@ -40,7 +40,9 @@ class Workers:
 
     def _start(self, port):
         variables = {"MODEL_BASE_URL": self._model_url, "WORKER_CONCURRENCY": "16"}
-        worker = run_locally(self._application, WORKER, ROOT, "tests.containers.short_waits", port=port, **variables)
+        worker = run_locally(
+            self._application, WORKER, ROOT, "tests.containers.support.short_waits", port=port, **variables
+        )
         return self._stack.enter_context(worker).process
 
     def kill(self, port):

@@ -11,8 +11,8 @@ from app.kafka.slot import DeliveryTracker, ReplicationSlot, read_progress
 from lab.clients.rewards import RewardRows
 from tests.common.clients import ModelControl, Scans, wait_for
 from tests.common.rewards import assert_all_granted_once, submit
-from tests.containers.application import CHARACTER, COPIES, OWNERSHIPS, Application
-from tests.containers.postgres_failover import read_postgres_settings, severed
+from tests.containers.support.application import CHARACTER, COPIES, OWNERSHIPS, Application
+from tests.containers.support.postgres_failover import read_postgres_settings, severed
 
 CLIENTS = (CHARACTER, OWNERSHIPS, COPIES)
 SOON_SECONDS = 60

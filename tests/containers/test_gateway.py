@@ -25,7 +25,7 @@ from tests.common.issuer import AUDIENCE, Issuer, Key
 from tests.common.processes import frozen
 from tests.common.raw_http import raw_connection
 from tests.common.rewards import CAN
-from tests.containers.application import API, AUTHZ, GATEWAY, WORKER, Application
+from tests.containers.support.application import API, AUTHZ, GATEWAY, WORKER, Application
 
 CHECKING = "gateway-2"
 """The gateway that checks tokens. It runs next to the default one, which trusts X-User-ID."""

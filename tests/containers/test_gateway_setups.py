@@ -26,7 +26,7 @@ from tests.common.clients import ROOT, Json, ModelControl, wait_for
 from tests.common.issuer import AUDIENCE, Issuer, Key
 from tests.common.rewards import CAN
 from tests.common.servers import LocalServer
-from tests.containers.application import API, AUTHZ, Application
+from tests.containers.support.application import API, AUTHZ, Application
 
 pytestmark = pytest.mark.long
 

@@ -14,8 +14,8 @@ from lab.clients.rewards import RewardRows
 from tests.common.clients import wait_for
 from tests.common.rewards import CAN, assert_all_granted_once, assert_every_event_once, reward_of, submit
 from tests.common.topics import published
-from tests.containers.application import CONNECT, EVENTS, KAFKA, OUTBOX, Application
-from tests.containers.postgres_failover import PORT, promote, severed
+from tests.containers.support.application import CONNECT, EVENTS, KAFKA, OUTBOX, Application
+from tests.containers.support.postgres_failover import PORT, promote, severed
 
 pytestmark = pytest.mark.long
 

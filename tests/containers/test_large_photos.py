@@ -8,7 +8,7 @@ import pytest
 from PIL import Image
 
 from tests.common.clients import Scans
-from tests.containers.application import API, Application
+from tests.containers.support.application import API, Application
 
 pytestmark = pytest.mark.long
 

@@ -13,9 +13,9 @@ from app.state.resuming import SEARCH_LOCK, ResumingStore
 from lab.clients.rewards import RewardRows
 from tests.common.clients import ModelControl, wait_for
 from tests.common.lost_messages import RESUME_SECONDS, WaitingScans
-from tests.containers.application import API, CHARACTER, WORKER, Application
-from tests.containers.fault_hooks import Action, Point
-from tests.containers.faults import Faults, fault_url
+from tests.containers.support.application import API, CHARACTER, WORKER, Application
+from tests.containers.support.fault_hooks import Action, Point
+from tests.containers.support.faults import Faults, fault_url
 
 
 @pytest.fixture

@@ -19,8 +19,8 @@ from lab.clients.apis import open_management_client
 from tests.common import manual
 from tests.common.clients import ROOT, Broker, Scans, wait_for
 from tests.common.pages import ScanPage, chromium
-from tests.containers.application import free_ports, instance_name
-from tests.containers.checkouts import NO_PROXY_THERE, clone, run_shell
+from tests.containers.support.application import free_ports, instance_name
+from tests.containers.support.checkouts import NO_PROXY_THERE, clone, run_shell
 
 Run = Callable[[str], str]
 DATA = ROOT / "tests" / "data"

@@ -11,9 +11,9 @@ from tests.common.clients import ROOT, wait_for
 from tests.common.load import Load
 from tests.common.releases import RELEASES
 from tests.common.rewards import CAN
-from tests.containers.application import API, REWARDS, WORKER
-from tests.containers.celery_shop import install_lock_file
-from tests.containers.local_services import run_locally
+from tests.containers.support.application import API, REWARDS, WORKER
+from tests.containers.support.celery_shop import install_lock_file
+from tests.containers.support.local_services import run_locally
 
 pytestmark = [
     pytest.mark.usefixtures("clean_queues"),

@@ -15,7 +15,7 @@ from app.state.steps import MAX_INTERRUPTIONS
 from tests.common.clients import Broker, Json, ModelControl, Scans, wait_for
 from tests.common.pages import is_korean
 from tests.common.rewards import CAN
-from tests.containers.application import WORKER, Application
+from tests.containers.support.application import WORKER, Application
 
 pytestmark = pytest.mark.usefixtures("clean_queues")
 

@@ -11,9 +11,9 @@ import pytest
 
 from tests.common import manual
 from tests.common.clients import ROOT, Scans, wait_for
-from tests.containers.application import free_ports, instance_name
-from tests.containers.checkouts import clone, run_shell
-from tests.containers.ollama.server import TEXT_MODEL, VISION_MODEL, Ollama
+from tests.containers.support.application import free_ports, instance_name
+from tests.containers.support.checkouts import clone, run_shell
+from tests.containers.support.ollama.server import TEXT_MODEL, VISION_MODEL, Ollama
 
 pytestmark = pytest.mark.long
 

@@ -25,9 +25,9 @@ from tests.common.clients import ModelControl, Scans, wait_for
 from tests.common.load import Load
 from tests.common.processes import frozen
 from tests.common.rewards import assert_all_granted_once, submit
-from tests.containers.application import API, Application
-from tests.containers.fault_hooks import Action, Point
-from tests.containers.faults import Faults, fault_url
+from tests.containers.support.application import API, Application
+from tests.containers.support.fault_hooks import Action, Point
+from tests.containers.support.faults import Faults, fault_url
 
 PER_SECOND = 4
 ONCE_PER_STEP = {CLASSIFICATION_FORM: 1, ANSWER_FORM: 1}

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.common.package import UvTool, build_wheel
-from tests.containers.application import free_ports, instance_name
+from tests.containers.support.application import free_ports, instance_name
 
 pytestmark = pytest.mark.long
 

@@ -19,7 +19,7 @@ from lab.clients.processes import kill_processes
 from tests.common.clients import Json, ModelControl, Scans, wait_for
 from tests.common.load import ENDS, Load
 from tests.common.processes import frozen
-from tests.containers.application import WORKER, Application
+from tests.containers.support.application import WORKER, Application
 
 ANSWER_SECONDS = 6.0
 """A client must learn that Redis is unavailable before it gives up: after one Redis timeout, not two."""

@@ -13,8 +13,8 @@ from lab.clients.rewards import RewardRows
 from tests.common.clients import ModelControl, Scans, wait_for
 from tests.common.load import Load, percentile
 from tests.common.rewards import assert_all_granted_once, assert_granted, submit, submit_until_accepted
-from tests.containers.application import API, Application
-from tests.containers.replicated import SentinelGroup, other_servers, replicated
+from tests.containers.support.application import API, Application
+from tests.containers.support.replicated import SentinelGroup, other_servers, replicated
 
 pytestmark = [pytest.mark.rabbitmq, pytest.mark.usefixtures("clean_queues")]
 

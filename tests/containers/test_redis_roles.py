@@ -8,8 +8,8 @@ import pytest
 
 from infra.library.stores.replicated import files
 from tests.common.clients import ROOT, wait_for
-from tests.containers.application import WELL_SECONDS, Application
-from tests.containers.replicated import SENTINELS, SERVERS, SentinelGroup, _service, other_servers
+from tests.containers.support.application import WELL_SECONDS, Application
+from tests.containers.support.replicated import SENTINELS, SERVERS, SentinelGroup, _service, other_servers
 
 pytestmark = [pytest.mark.rabbitmq, pytest.mark.long]
 

@@ -11,7 +11,7 @@ import pytest
 
 from app import topology
 from tests.common.clients import Broker, wait_for
-from tests.containers.application import Application
+from tests.containers.support.application import Application
 
 pytestmark = pytest.mark.long
 

@@ -13,7 +13,7 @@ from app import topology
 from lab.clients.rewards import RewardRows
 from tests.common.clients import Broker, ModelControl, Scans, wait_for
 from tests.common.rewards import CELERY, EVENT, assert_all_granted_once, celery_headers, event, submit, task_body
-from tests.containers.application import COPIES, OWNERSHIPS, REWARDS, Application
+from tests.containers.support.application import COPIES, OWNERSHIPS, REWARDS, Application
 
 pytestmark = pytest.mark.usefixtures("clean_queues", "no_scheduled_replay")
 

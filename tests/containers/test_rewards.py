@@ -11,8 +11,8 @@ from lab.clients.rewards import FLUSH_SECONDS, RewardRows
 from tests.common.clients import Broker, ModelControl, Scans, wait_for
 from tests.common.load import percentile
 from tests.common.rewards import CAN, EVENT, UNKNOWN, Arrivals, assert_all_granted_once, event, reward_of, submit
-from tests.containers.application import BEAT, CHARACTER, COPIES, OWNERSHIPS, REWARDS, Application
-from tests.containers.leftovers import no_replay
+from tests.containers.support.application import BEAT, CHARACTER, COPIES, OWNERSHIPS, REWARDS, Application
+from tests.containers.support.leftovers import no_replay
 
 SAVERS = (OWNERSHIPS, COPIES)
 DEAD = topology.dead_letter_queue(topology.REWARD_TASK.queue)

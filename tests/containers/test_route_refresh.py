@@ -7,8 +7,8 @@ import pytest
 from infra import Queue, Vhost
 from infra.library.rabbitmq._route_refresh import build_timer_variables
 from tests.common.clients import wait_for
-from tests.containers.lone_broker import LoneBroker, run_lone_broker
-from tests.containers.vhosts import MISSING_ROUTE, LiveVhost, build_outdating_program, open_vhost, take
+from tests.containers.support.lone_broker import LoneBroker, run_lone_broker
+from tests.containers.support.vhosts import MISSING_ROUTE, LiveVhost, build_outdating_program, open_vhost, take
 
 VARIABLES = build_timer_variables()
 PROGRAM = VARIABLES["ECO2_ROUTE_REFRESH"]

@@ -25,14 +25,14 @@ from eco2._routing.series import NEWEST, PERMIT_KEYS, TRANSIENT_QUEUES
 from eco2._routing.settings import CLASSIC, QUEUE_TYPES, QUORUM
 from lab.clients.apis import open_management_client
 from tests.common.clients import wait_for
-from tests.containers.application import Application
-from tests.containers.fates import ANNOUNCEMENTS, Fates
-from tests.containers.fixes import follow_fixes
-from tests.containers.floods import Flood
-from tests.containers.journeys import ARRIVAL_SECONDS, Journey, is_predictable
-from tests.containers.lone_broker import LoneBroker, run_lone_broker
-from tests.containers.mirror import open_mirror
-from tests.containers.random_topologies import (
+from tests.containers.support.application import Application
+from tests.containers.support.fates import ANNOUNCEMENTS, Fates
+from tests.containers.support.fixes import follow_fixes
+from tests.containers.support.floods import Flood
+from tests.containers.support.journeys import ARRIVAL_SECONDS, Journey, is_predictable
+from tests.containers.support.lone_broker import LoneBroker, run_lone_broker
+from tests.containers.support.mirror import open_mirror
+from tests.containers.support.random_topologies import (
     VALUES,
     drop_refused,
     generate_objects,

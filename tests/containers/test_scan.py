@@ -7,7 +7,7 @@ import pytest
 
 from app.state.record import STAGES, photo_key, task_key
 from tests.common.clients import ROOT, Json, ModelControl, Scans
-from tests.containers.application import Application
+from tests.containers.support.application import Application
 
 STATUSES = ["queued", "processing", "completed"]
 GOOD_PHOTOS = sorted((ROOT / "tests" / "data").glob("*.jpg"))

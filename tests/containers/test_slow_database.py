@@ -10,8 +10,8 @@ from sqlalchemy.exc import OperationalError
 
 from app.db.database import create_database
 from app.settings import PostgresSettings
-from tests.containers.application import Application
-from tests.containers.postgres_failover import read_postgres_settings
+from tests.containers.support.application import Application
+from tests.containers.support.postgres_failover import read_postgres_settings
 
 SLOW_SECONDS = 4
 

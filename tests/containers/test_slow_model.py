@@ -6,7 +6,7 @@ from eco2._cli.containers import variables
 from tests.common import manual
 from tests.common.clients import ModelControl, Scans, wait_for
 from tests.common.rewards import CAN
-from tests.containers.application import WORKER, Application
+from tests.containers.support.application import WORKER, Application
 
 SCANS = 20
 

@@ -9,7 +9,7 @@ import pytest
 
 from infra import SharedVolume, Web
 from tests.common.clients import ROOT
-from tests.containers.pods import Pods
+from tests.containers.support.pods import Pods
 from tests.unit.conftest import record
 from tests.unit.infra.library.test_celery_app import app
 

@@ -4,7 +4,7 @@ import pytest
 
 from infra.library.stores import redis
 from infra.services.postgres.server import TAKES_CONNECTIONS
-from tests.containers.application import Application
+from tests.containers.support.application import Application
 
 TIMED_OUT = (124, 137)
 """The exit code of ``timeout`` depends on its version."""

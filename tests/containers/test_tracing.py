@@ -10,7 +10,7 @@ from lab.clients.rewards import RewardRows
 from tests.common.clients import ROOT, ModelControl, Scans, wait_for
 from tests.common.collector import NAMES, Collector, Span
 from tests.common.rewards import assert_granted
-from tests.containers.application import Application
+from tests.containers.support.application import Application
 
 pytestmark = pytest.mark.long
 

@@ -12,8 +12,8 @@ from kombu import Connection
 
 from infra import Exchange, Queue, RabbitMQ, Vhost
 from tests.common.clients import ROOT, Json, wait_for
-from tests.containers.application import Application
-from tests.containers.vhosts import LiveVhost, open_vhost, take
+from tests.containers.support.application import Application
+from tests.containers.support.vhosts import LiveVhost, open_vhost, take
 
 SECTIONS = ("exchanges", "queues", "bindings", "policies")
 

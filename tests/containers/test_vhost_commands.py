@@ -26,9 +26,9 @@ from eco2._cli.main import parser
 from eco2._engine.kubectl import ClusterClient
 from infra import Binding, Exchange, Queue, Vhost
 from tests.common.clients import ROOT, wait_for
-from tests.containers.alarms import disk_alarm
-from tests.containers.application import Application
-from tests.containers.vhosts import MISSING_ROUTE, LiveVhost, build_outdating_program, open_vhost, take
+from tests.containers.support.alarms import disk_alarm
+from tests.containers.support.application import Application
+from tests.containers.support.vhosts import MISSING_ROUTE, LiveVhost, build_outdating_program, open_vhost, take
 
 LABELS = {"app.kubernetes.io/name": "mq", "app.kubernetes.io/component": "rabbitmq"}
 POD = {

@@ -14,7 +14,7 @@ from app.state.record import WEBHOOKS as STREAM
 from tests.common.clients import Broker, Json, ModelControl, Scans, wait_for
 from tests.common.rewards import CAN
 from tests.common.servers import LocalServer
-from tests.containers.application import HOST_NAME, REWARDS, WEBHOOKS, Application
+from tests.containers.support.application import HOST_NAME, REWARDS, WEBHOOKS, Application
 
 pytestmark = pytest.mark.privileged
 """The receiver listens on port 443."""

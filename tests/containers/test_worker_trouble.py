@@ -10,10 +10,10 @@ from app.deadletters.broker import ConfirmingPublisher
 from app.state.record import OUTBOX, Step, step_key, task_key
 from app.topology import ANSWER, RULE, VISION
 from tests.common.clients import ROOT, wait_for
-from tests.containers.application import WORKER
-from tests.containers.fault_hooks import Action, Point
-from tests.containers.faults import Faults, fault_url
-from tests.containers.local_services import WORKER_COMMAND, run_locally
+from tests.containers.support.application import WORKER
+from tests.containers.support.fault_hooks import Action, Point
+from tests.containers.support.faults import Faults, fault_url
+from tests.containers.support.local_services import WORKER_COMMAND, run_locally
 
 BEGUN = f"{Step.VISION}.{Point.BEGUN}"
 PUBLISHED = f"{Step.VISION}.{Point.PUBLISHED}"
@@ -32,7 +32,7 @@ def faults(application, scans, model):
 
 
 def run_worker(application, **options):
-    return run_locally(application, WORKER, ROOT, f"tests.containers.fault_hooks {WORKER_COMMAND}", **options)
+    return run_locally(application, WORKER, ROOT, f"tests.containers.support.fault_hooks {WORKER_COMMAND}", **options)
 
 
 @contextmanager

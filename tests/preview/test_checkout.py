@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.containers.checkouts import clone, run_shell
+from tests.containers.support.checkouts import clone, run_shell
 
 INSTALL = "make install"
 ACTIVATE = "source .venv/bin/activate"

@@ -10,9 +10,9 @@ import pytest
 
 from eco2._routing.series import NEWEST
 from eco2._routing.vhost import VhostModel
-from tests.containers.fates import Fates
-from tests.containers.fixes import follow_fixes
-from tests.containers.random_topologies import VALUES, drop_refused, generate_objects, generate_publications
+from tests.containers.support.fates import Fates
+from tests.containers.support.fixes import follow_fixes
+from tests.containers.support.random_topologies import VALUES, drop_refused, generate_objects, generate_publications
 
 
 def follow_random_messages(seed: int) -> None:

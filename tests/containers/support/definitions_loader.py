@@ -13,7 +13,7 @@ from eco2._base.paths import Checkout
 from eco2._base.processes import run
 from eco2._cli.containers.engine import find_engine
 from tests.common.clients import wait_for
-from tests.containers.lone_broker import prepare_image
+from tests.containers.support.lone_broker import prepare_image
 
 PLUGINS = [
     f"rabbitmq_{name}" for name in ("consistent_hash_exchange", "federation", "recent_history_exchange", "shovel")

@@ -20,7 +20,7 @@ from eco2._cli.containers.variables import STAND_IN
 from infra import Cluster
 from lab.clients.apis import open_management_client
 from tests.common.clients import ROOT, wait_for
-from tests.containers.application import free_ports, instance_name
+from tests.containers.support.application import free_ports, instance_name
 
 
 class LoneBroker(NamedTuple):

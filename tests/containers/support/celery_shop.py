@@ -21,7 +21,7 @@ from infra.library.celery.arguments import Beat, Worker
 from infra.library.rabbitmq.definitions import Rights
 from tests.common.clients import ROOT, Broker, wait_for
 from tests.common.package import UV
-from tests.containers.application import Application
+from tests.containers.support.application import Application
 
 VHOST = "shop"
 DEFAULT = Worker(concurrency=2, options=["--hostname=default@here"])

@@ -1,4 +1,4 @@
-"""Runs a worker whose waits take a second instead of up to a minute: ``python -m tests.containers.short_waits``."""
+"""A program that runs a worker whose waits take a second instead of up to a minute."""
 
 import runpy
 import sys

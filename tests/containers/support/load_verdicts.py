@@ -9,8 +9,8 @@ from eco2._routing.definitions_file import SERVER_NAMED
 from eco2._routing.load_checks import NO_BOOT, REFUSED
 from eco2._routing.objects import Binding, Problem
 from eco2._routing.series import Series
-from tests.containers.definitions_loader import PLUGINS, Outcome
-from tests.containers.random_definitions import SECRET
+from tests.containers.support.definitions_loader import PLUGINS, Outcome
+from tests.containers.support.random_definitions import SECRET
 
 _REFUSALS = (
     *(Cause.INVALID_QUEUE, Cause.INVALID_EXCHANGE, Cause.INVALID_ARGUMENT, Cause.INVALID_BINDING),

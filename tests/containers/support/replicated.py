@@ -10,7 +10,7 @@ from pathlib import Path
 
 from infra.library.stores.replicated import files
 from tests.common.clients import Json, wait_for
-from tests.containers.application import API, REWARDS, WELL_SECONDS, WORKER, Application
+from tests.containers.support.application import API, REWARDS, WELL_SECONDS, WORKER, Application
 
 SERVERS = {f"server-{index}": 7000 + index for index in range(3)}
 SENTINELS = {f"sentinel-{index}": 27000 + index for index in range(3)}

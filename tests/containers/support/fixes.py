@@ -9,7 +9,7 @@ from eco2._routing.findings import list_problems
 from eco2._routing.objects import Binding, Declared, Exchange, Policy, Problem, Queue
 from eco2._routing.settings import LENGTHS, QUORUM
 from eco2._routing.vhost import VhostModel
-from tests.containers.random_topologies import PARKED, drop_refused
+from tests.containers.support.random_topologies import PARKED, drop_refused
 
 _MOST_FIXES = 10
 _KINDS = (Policy, Exchange, Queue, Binding)

@@ -12,7 +12,7 @@ from app.deadletters.replay import LOCK
 from app.state.ending import EndingStore
 from app.state.record import OUTBOX, REWARD_PENDING, task_key
 from tests.common.clients import wait_for
-from tests.containers.application import REWARDS, WEBHOOKS, WELL_SECONDS, WORKER, Application
+from tests.containers.support.application import REWARDS, WEBHOOKS, WELL_SECONDS, WORKER, Application
 
 
 @contextmanager

@@ -15,10 +15,10 @@ from eco2._routing.objects import Policy, Queue
 from eco2._routing.router import Router
 from eco2._routing.settings import QUORUM, STREAM
 from tests.common.clients import wait_for
-from tests.containers.fates import Fates
-from tests.containers.journeys import ARRIVAL_SECONDS, is_short, keeps_messages, supports_get
-from tests.containers.mirror import Mirror
-from tests.containers.random_topologies import BODY_BYTES, Publication
+from tests.containers.support.fates import Fates
+from tests.containers.support.journeys import ARRIVAL_SECONDS, is_short, keeps_messages, supports_get
+from tests.containers.support.mirror import Mirror
+from tests.containers.support.random_topologies import BODY_BYTES, Publication
 
 _ROUNDS = 3
 _FAILURES_PER_QUEUE = 5

@@ -10,7 +10,7 @@ import psycopg
 from app.settings import PostgresSettings
 from eco2._base.processes import run
 from tests.common.clients import wait_for
-from tests.containers.application import Application
+from tests.containers.support.application import Application
 
 PORT = 5432
 _ESTABLISHED = "01"

@@ -13,7 +13,7 @@ from eco2._routing.objects import Binding, Policy, Queue
 from eco2._routing.router import DEFAULT_EXCHANGE, Arrival, Message, Router
 from eco2._routing.settings import CLASSIC, LENGTHS, QUORUM, STREAM
 from eco2._routing.vhost import VhostModel
-from tests.containers.random_topologies import LARGE, PARKED, Publication
+from tests.containers.support.random_topologies import LARGE, PARKED, Publication
 
 _NO_ROUTE = (Cause.NO_ROUTE, Cause.MISSING_EXCHANGE, Cause.MISSING_QUEUE)
 ANNOUNCEMENTS = {

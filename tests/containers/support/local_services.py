@@ -12,7 +12,7 @@ from pathlib import Path
 import httpx
 
 from tests.common.clients import wait_for
-from tests.containers.application import API, WELL_SECONDS, Application
+from tests.containers.support.application import API, WELL_SECONDS, Application
 
 WORKER_COMMAND = "celery -A app worker"
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from tests.containers.application import Application
+from tests.containers.support.application import Application
 
 
 @contextmanager

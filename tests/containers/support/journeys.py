@@ -12,7 +12,7 @@ from eco2._routing.objects import Queue
 from eco2._routing.router import Arrival, Message, Router
 from eco2._routing.settings import QUORUM, STREAM
 from eco2._routing.vhost import VhostModel
-from tests.containers.random_topologies import LARGE, Publication
+from tests.containers.support.random_topologies import LARGE, Publication
 
 ARRIVAL_SECONDS = 30
 

@@ -7,7 +7,7 @@ from urllib.parse import urlencode
 import redis
 
 from tests.common.clients import Scans, wait_for
-from tests.containers.fault_hooks import Action
+from tests.containers.support.fault_hooks import Action
 
 CAN = "https://photos.example.com/can.jpg"
 
