@@ -113,8 +113,10 @@ def forbid_secrets_in_configuration(resource: Resource) -> Violations:
 
 def _find_secret_settings(key: str, value: str) -> Iterator[str]:
     """The value is that of one setting, or the text of a whole file."""
-    for line in (value if key.endswith("Config") else f"{key} = {value}").splitlines():
-        if not line.lstrip().startswith(("#", "%")) and "encrypted:" not in line:
+    text = value if key.endswith("Config") else f"{key} = {value}"
+    # An encrypted value is as harmless as a placeholder.
+    for line in text.replace("encrypted:", "$").splitlines():
+        if not line.lstrip().startswith(("#", "%")):
             names = [name for name, literal in _SECRET_SETTING.findall(line) if not SWITCH.fullmatch(literal)]
             yield from names or (["a secret"] if looks_secret(line) else [])
 

@@ -78,6 +78,12 @@ CASES = [
         "auth_ldap.dn_lookup_bind.password",
     ),
     broker_file("advancedConfig", "[{rabbit, []}].", '[{rabbit, [{default_pass, <<"hunter2">>}]}].', "default_pass"),
+    broker_file(
+        "advancedConfig",
+        '[{password, "encrypted:bm90IHJlYWw="}].',
+        '[{password, "encrypted:bm90IHJlYWw="}, {default_pass, <<"hunter2">>}].',
+        "default_pass",
+    ),
     broker_file("advancedConfig", '{uris, ["amqp://other"]}', '{uris, ["amqp://a:hunter2@other"]}', "a secret"),
     broker_file("envConfig", "USE_LONGNAME=true", "export RABBITMQ_ERLANG_COOKIE=hunter2", "RABBITMQ_ERLANG_COOKIE"),
     case(CONFIGURATION, "KafkaConnector", "spec.config", {"db.password": "${secrets:a:b}"}, {"db.password": "hunter2"}),
