@@ -44,22 +44,41 @@ def apply_guide(root):
             file.write_text(file.read_text().replace(old, new))
 
 
+def retire_step(root):
+    """Makes the guide's first release for the removal of the step."""
+    edits = {
+        "app/topology.py": {"VISION, BRIGHTNESS, ": "VISION, ", "\nTASKS = (*CHAIN,": "\nTASKS = (BRIGHTNESS, *CHAIN,"},
+        "app/tasks.py": {
+            f'"{QUEUE}", base=StepTask': f'"{QUEUE}"',
+            "self.run_once(measure_brightness, scan_id)": "pass",
+        },
+    }
+    for name, replacements in edits.items():
+        for old, new in replacements.items():
+            assert old in (root / name).read_text()
+            (root / name).write_text((root / name).read_text().replace(old, new))
+
+
+def load_definitions(definitions, broker):
+    kinds = ("queues", "bindings", "policies", "permissions")
+    broker.http.post("/api/definitions", json={kind: definitions[kind] for kind in kinds}).raise_for_status()
+
+
+def load_topology(root, broker):
+    load_definitions(json.loads(subprocess.check_output([sys.executable, "-m", "app.definitions"], cwd=root)), broker)
+
+
 @contextmanager
 def topology_of(root, broker):
     """Gives the broker the queues and permissions of the application in ``root`` during the block."""
-
-    def load(definitions):
-        kinds = ("queues", "bindings", "policies", "permissions")
-        broker.http.post("/api/definitions", json={kind: definitions[kind] for kind in kinds}).raise_for_status()
-
-    load(json.loads(subprocess.check_output([sys.executable, "-m", "app.definitions"], cwd=root)))
+    load_topology(root, broker)
     try:
         yield
     finally:
         for name in (QUEUE, topology.dead_letter_queue(QUEUE), topology.archive_queue(QUEUE)):
             for kind in ("queues", "policies"):
                 broker.http.delete(f"/api/{kind}/{broker.vhost}/{name}").raise_for_status()
-        load(build_broker_definitions({}))
+        load_definitions(build_broker_definitions({}), broker)
 
 
 def test_rollout_of_a_new_step_fails_no_scan(application, scans, broker, model, photo, tmp_path):
@@ -100,6 +119,32 @@ def test_rollout_of_a_new_step_fails_no_scan(application, scans, broker, model, 
     with application.redis() as store:
         assert not store.exists(*(step_key(scan_id, STEP) for scan_id in old_chains))
     assert 0 < json.loads(output)["mean"] < 255
+
+
+@pytest.mark.parametrize("is_rolled_back", [False, True], ids=["removal", "rollback"])
+def test_scans_that_wait_for_a_removed_step_complete(
+    application, scans, broker, model, photo, tmp_path, is_rolled_back
+):
+    added, removed = tmp_path / "added", tmp_path / "removed"
+    for root in (added, removed):
+        shutil.copytree(ROOT / "app", root / "app")
+        apply_guide(root)
+    retire_step(removed)
+
+    def submit_until_forwarded():
+        waiting.append(scans.submit(photo))
+        return ConfirmingPublisher(connection).count(QUEUE)[0]
+
+    waiting = []
+    with application.healthy_afterwards(), application.amqp() as connection, ExitStack() as release:
+        release.enter_context(topology_of(added, broker))
+        with run_locally(application, API, added, "app.api"):
+            wait_for("a scan to wait for the step", submit_until_forwarded)
+        if not is_rolled_back:
+            load_topology(removed, broker)
+            release.enter_context(run_locally(application, WORKER, removed))
+            wait_for("the step's queue to drain", lambda: not ConfirmingPublisher(connection).count(QUEUE)[0])
+        assert {scans.settle(scan_id, timeout_seconds=300)["status"] for scan_id in waiting} == {"completed"}
 
 
 def test_api_and_page_show_a_step_that_they_do_not_know(application, page, model, photo):

@@ -111,7 +111,9 @@ def test_unknown_field_of_one_kind_causes_no_violation_in_another() -> None:
             if 1 < len(path) < 4 and path[0] in ("metadata", "spec") and resource.kind != "CustomResourceDefinition":
                 fields.setdefault((resource.kind, *map(str, path)), {})[resource] = path
     del fields["Deployment", "metadata", "name"]  # The built-in exemptions name the operators.
-    for field in random.Random(0).sample(sorted(fields), 40):
+    # The pack recognises Eco²'s own topology by its vhost, which is a constant.
+    candidates = sorted(field for field in fields if field[1:] != ("spec", "vhost"))
+    for field in random.Random(0).sample(candidates, 40):
         unknown = {old: replaced(old, with_unknown(dict(old.properties), path)) for old, path in fields[field].items()}
         assert blocking(Stack(tuple(unknown.get(old, old) for old in resources))) == [], field
 
