@@ -102,7 +102,7 @@ def test_shutdown_still_serves_late_connections(monkeypatch: Any) -> None:
         async with RunningServer() as serving:
             serving.end()
             await asyncio.sleep(0.3)
-            async with httpx.AsyncClient(base_url=serving.url) as http:
+            async with httpx.AsyncClient(base_url=serving.url, timeout=60) as http:
                 response = await http.post("/", content=b"{}")
             assert (response.status_code, response.headers["connection"]) == (202, "close")
 
@@ -114,7 +114,7 @@ def test_idle_connection_does_not_delay_shutdown(monkeypatch: Any) -> None:
     monkeypatch.setattr(program, "_SHUTDOWN_DELAY_SECONDS", 0.5)
 
     async def run() -> None:
-        async with RunningServer() as serving, httpx.AsyncClient(base_url=serving.url) as http:
+        async with RunningServer() as serving, httpx.AsyncClient(base_url=serving.url, timeout=60) as http:
             await http.post("/", content=b"{}")
             serving.end()
             assert await serving.ended() > 0.4

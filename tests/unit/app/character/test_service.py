@@ -1,5 +1,6 @@
 """Tests the service over a real gRPC channel, with fake decisions instead of a database."""
 
+import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -112,7 +113,7 @@ def serve() -> Iterator[Serve]:
         health_pb2_grpc.add_HealthServicer_to_server(health_servicer, server)
         port = server.add_insecure_port("127.0.0.1:0")
         server.start()
-        client = CharacterClient("127.0.0.1", port, timeout_seconds=5)
+        client = CharacterClient("127.0.0.1", port, timeout_seconds=60)
         servers.append(server)
         clients.append(client)
         return Service(decisions, health_servicer, client, port)
@@ -306,25 +307,28 @@ def test_connection_refusal_fails_fast_as_unavailable() -> None:
     client.close()
 
 
+def ask_until_timeout(service: Service, monkeypatch: pytest.MonkeyPatch) -> None:
+    has_timed_out = threading.Event()
+    monkeypatch.setattr(service.client, "_timeout_seconds", 0.05)
+    monkeypatch.setattr(service.decisions, "decide", lambda *_: has_timed_out.wait(60))
+    with pytest.raises(CharacterUnavailable, match="DEADLINE_EXCEEDED"):
+        service.ask()
+    has_timed_out.set()
+
+
 def test_timeout_keeps_working_connection(service: Service, monkeypatch: pytest.MonkeyPatch) -> None:
     """A new connection would need DNS, which may have lost a pod on the same failed node."""
     service.ask()
     connection = service.client._connection
     connection.begun -= 3600
-    monkeypatch.setattr(service.client, "_timeout_seconds", 0.05)
-    monkeypatch.setattr(service.decisions, "decide", lambda *_: time.sleep(0.5))
-    with pytest.raises(CharacterUnavailable, match="DEADLINE_EXCEEDED"):
-        service.ask()
+    ask_until_timeout(service, monkeypatch)
     assert service.client._connection is connection
 
 
 def test_timeout_replaces_a_connection_that_has_never_worked(service: Service, monkeypatch: pytest.MonkeyPatch) -> None:
     connection = service.client._connection
     connection.begun -= 3600
-    monkeypatch.setattr(service.client, "_timeout_seconds", 0.05)
-    monkeypatch.setattr(service.decisions, "decide", lambda *_: time.sleep(0.5))
-    with pytest.raises(CharacterUnavailable, match="DEADLINE_EXCEEDED"):
-        service.ask()
+    ask_until_timeout(service, monkeypatch)
     assert service.client._connection is not connection
 
 

@@ -160,10 +160,15 @@ def test_listener_reloads_periodically(source: FakeSource, listen: Listen) -> No
 
 
 def test_slow_load_does_not_count_as_stall(source: FakeSource, listen: Listen) -> None:
-    ends = threading.Event()
-    source.while_loading = lambda: ends.wait(60) and None
+    begun, ends = threading.Event(), threading.Event()
+
+    def load_slowly() -> None:
+        begun.set()
+        ends.wait(60)
+
+    source.while_loading = load_slowly
     listener = listen()
-    time.sleep(0.05)
+    assert begun.wait(60)
     assert listener.silence_seconds == 0, "the load time counts as a stall"
     ends.set()
     wait_until(lambda: listener.is_synced, "in step")

@@ -76,7 +76,8 @@ def respond_with(status: int, body: bytes, **headers: str) -> Behaviour:
 
 
 def hanging(request: BaseHTTPRequestHandler) -> None:
-    time.sleep(2 * SHORT_SECONDS)
+    """Sends nothing until the client closes the connection."""
+    request.rfile.read()
 
 
 def dripping(request: BaseHTTPRequestHandler) -> None:
@@ -326,11 +327,16 @@ def test_connection_refusal_is_retryable() -> None:
     assert failure("http://127.0.0.1:1/v1").decision == UNREACHABLE
 
 
-def test_connection_is_reused_until_closed(server: FakeModelServer) -> None:
+def test_connection_is_reused_until_closed(server: FakeModelServer, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(transport, "_IDLE_SECONDS", 600)
+    closed = threading.Semaphore(0)
+
     def closing_after(request: BaseHTTPRequestHandler) -> None:
         respond_with(200, completion('{"text": "hello"}'))(request)
         # Close the connection without announcing it in the response.
         request.close_connection = True
+        request.connection.shutdown(socket.SHUT_WR)
+        closed.release()
 
     client = ModelClient(base_url=server.url, api_key="key", timeout_seconds=PATIENT_SECONDS)
     question: dict[str, Any] = {"model": "m", "name": "said", "messages": [], "answer": Reply}
@@ -342,7 +348,7 @@ def test_connection_is_reused_until_closed(server: FakeModelServer) -> None:
         server.behaviour = closing_after
         for _ in range(3):
             client.complete(**question)
-            time.sleep(0.1)
+            assert closed.acquire(timeout=60)
         assert len(server.callers) == 3, "the closed connection was not replaced"
 
 

@@ -262,7 +262,7 @@ def character_server() -> Iterator[int]:
 
 
 def request_reward(port: int, user_id: str = "u1") -> Reward:
-    client = CharacterClient("127.0.0.1", port, timeout_seconds=5)
+    client = CharacterClient("127.0.0.1", port, timeout_seconds=60)
     try:
         request = RewardRequest.model_construct(
             task_id=SCAN,

@@ -29,6 +29,8 @@ if len(starts.read_text()) <= fails:
 server = socket.socket(socket.AF_UNIX)
 server.bind(str(folder / "socket"))
 server.listen()
+server.settimeout(60)
+server.accept()
 time.sleep(5)
 """
 
