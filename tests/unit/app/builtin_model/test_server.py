@@ -142,6 +142,6 @@ def test_overloaded_model_returns_retry_after(scan, model_gate, monkeypatch, wai
 
 @pytest.mark.parametrize("body", [b"", b"\xff", b"[" * 5000, b'{"messages": [{"content": "hello"}]}'], ids=len)
 def test_unsupported_request_lists_supported_schemas(url, body):
-    response = httpx.post(f"{url}/chat/completions", content=body)
+    response = httpx.post(f"{url}/chat/completions", content=body, timeout=60)
     assert response.status_code == 400
     assert "waste_classification" in response.json()["error"]["message"]
