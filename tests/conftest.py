@@ -1,5 +1,6 @@
 """Provides the fixtures that container and cluster tests share."""
 
+import gc
 import os
 from collections.abc import Iterator
 from pathlib import Path
@@ -23,6 +24,12 @@ def pytest_configure(config: pytest.Config) -> None:
     """Passes the series on in the environment, because many tests start their brokers through a command."""
     if series := config.getoption("--rabbitmq"):
         os.environ[SERIES_VARIABLE] = series
+
+
+def pytest_sessionfinish() -> None:
+    """Collects garbage before pytest does, because xdist interrupts a worker that takes five seconds to exit."""
+    gc.collect()
+    gc.freeze()
 
 
 @pytest.fixture
