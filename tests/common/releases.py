@@ -50,6 +50,7 @@ RELEASES = (
     Release("c132873b18558dae43d18df26f87c6bc60a13aca"),
     Release("330062b964ed55da7a90968dc3b7bba5cbc74cba"),
     Release("d12de3e0d95734bc880809fc47511a82b3b7b262"),
+    Release("6028e3a4558e3080bca57f9ce96250bc49aacce8"),
 )
 POSTGRES_FORMATS = {
     1: RELEASES[0],
