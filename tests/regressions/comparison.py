@@ -1,0 +1,104 @@
+"""Gives the same inputs to two commits, and groups the answers that have become less safe by their cause."""
+
+import os
+import pickle
+import subprocess
+import sys
+import tomllib
+import zlib
+from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
+from fnmatch import fnmatchcase
+from importlib import import_module
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import NamedTuple
+
+SUBJECTS = ("search", "model", "report", "check")
+"""Each has a module with ``generate_inputs`` and ``list_losses``, and a script in answers/ that runs the product."""
+ACCEPTED = Path(__file__).with_name("accepted.toml")
+
+_ASK = """
+import os, pickle, runpy, sys
+
+answer = runpy.run_path(sys.argv[1])["answer"]
+def try_answer(arguments):
+    try:
+        return answer(*arguments)
+    except Exception as error:
+        return repr(error)
+
+answers = list(map(try_answer, pickle.load(sys.stdin.buffer)))
+for name in {"app", "eco2", "infra", "policies"} & sys.modules.keys():
+    assert sys.modules[name].__file__.startswith(os.environ["PYTHONPATH"]), f"{name} belongs to another commit"
+pickle.dump(answers, sys.stdout.buffer)
+"""
+
+
+class Input(NamedTuple):
+    title: str
+    arguments: tuple
+    """The arguments of the script's ``answer``."""
+    factor: str = ""
+    """What was varied. It is part of the cause."""
+    plain: str = ""
+    """The title of the input without the variation. A loss that this one has too counts under its factor."""
+
+
+def is_sampled(title: str, one_in: int) -> bool:
+    """Chooses the quick form's inputs. The choice of one does not depend on the others, so counts are stable."""
+    return zlib.crc32(title.encode()) % one_in == 0
+
+
+def compare(subject: str, old: Path, new: Path, *, is_long: bool) -> tuple[int, dict[str, list[str]]]:
+    """Returns the number of inputs, and the titles of those with a less safe answer, by cause."""
+    module = import_module(f"tests.regressions.{subject}")
+    inputs = {item.title: item for item in module.generate_inputs((old, new), is_long)}
+    assert inputs, f"{subject} has no inputs"
+    arguments = pickle.dumps([item.arguments for item in inputs.values()])
+    with ThreadPoolExecutor() as pool:
+        answers = pool.map(lambda root: _ask(subject, root, arguments), (old, new))
+    losses = {title: _list_losses(module, *pair) for title, *pair in zip(inputs, *answers, strict=True)}
+    causes = defaultdict(list)
+    for title, item in inputs.items():
+        for loss in losses[title]:
+            factor = inputs[item.plain].factor if loss in losses.get(item.plain, ()) else item.factor
+            causes[f"{loss}: {factor}" if factor else loss].append(title)
+    return len(inputs), dict(causes)
+
+
+def _ask(subject: str, root: Path, arguments: bytes) -> list:
+    command = [sys.executable, "-P", "-c", _ASK, str(Path(__file__).parent / "answers" / f"{subject}.py")]
+    environment = os.environ | {"PYTHONPATH": str(root), "PYTHONHASHSEED": "0"}
+    with TemporaryDirectory() as folder:
+        result = subprocess.run(command, input=arguments, env=environment, cwd=folder, capture_output=True, check=False)
+    assert result.returncode == 0, result.stderr.decode()
+    return pickle.loads(result.stdout)
+
+
+def _list_losses(module, old: dict | str, new: dict | str) -> list[str]:
+    """A text is an exception. It always counts, because such an input was not compared."""
+    errors = [f"the {side} commit raises {it}" for side, it in (("old", old), ("new", new)) if isinstance(it, str)]
+    return errors or list(dict.fromkeys(module.list_losses(old, new)))
+
+
+def read_accepted(subject: str) -> list[dict]:
+    return tomllib.loads(ACCEPTED.read_text()).get(subject, [])
+
+
+def list_problems(causes: dict[str, list[str]], accepted: list[dict], *, is_long: bool, examples: int = 3) -> list[str]:
+    """Describes the causes that are not accepted or exceed their count, and the entries that accept nothing."""
+    problems = []
+    remaining = dict(causes)
+    for entry in accepted:
+        matching = [cause for cause in remaining if fnmatchcase(cause, entry["cause"])]
+        found = sum(len(remaining[cause]) for cause in matching)
+        has_wrong_count = found > entry["count"] or (entry["count"] and not found)
+        if not entry["reason"] or (has_wrong_count and not is_long):
+            problems.append(f"{ACCEPTED.name} needs a reason and the count {found} for {entry['cause']!r}")
+        else:
+            remaining = {cause: titles for cause, titles in remaining.items() if cause not in matching}
+    for cause, titles in sorted(remaining.items(), key=lambda pair: -len(pair[1])):
+        shown = sorted(titles, key=len)[:examples]
+        problems.append("\n        ".join([f"{len(titles):>6}  {cause}", *(f"  {title}" for title in shown)]))
+    return problems

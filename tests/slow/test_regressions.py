@@ -1,0 +1,26 @@
+"""Tests that no answer is less safe than the last release's. `python -m tests.regressions` compares any two commits."""
+
+import pytest
+
+from tests.common.clients import ROOT
+from tests.common.releases import RELEASES
+from tests.regressions.comparison import SUBJECTS, compare, list_problems, read_accepted
+
+pytestmark = pytest.mark.older_release
+
+
+def assert_no_regression(subject: str, *, is_long: bool) -> None:
+    _, causes = compare(subject, RELEASES[-1].root, ROOT, is_long=is_long)
+    if problems := list_problems(causes, read_accepted(subject), is_long=is_long):
+        pytest.fail("\n".join(["Fix these differences, or accept them in accepted.toml:", *problems]), pytrace=False)
+
+
+@pytest.mark.parametrize("subject", SUBJECTS)
+def test_no_sampled_answer_is_less_safe(subject: str) -> None:
+    assert_no_regression(subject, is_long=False)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("subject", [subject for subject in SUBJECTS if subject != "search"])
+def test_no_answer_is_less_safe(subject: str) -> None:
+    assert_no_regression(subject, is_long=True)
