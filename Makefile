@@ -228,38 +228,15 @@ lint-macos: $(VENV)/installed
 lint-workflows: $(RUN)/actionlint
 	@$(RUN)/actionlint -shellcheck= -pyflakes=
 
-lock: $(VENV)/installed ## Regenerate the lock files, with hashes
-	@$(UV) compile $(LOCK_FLAGS) --no-strip-markers --python-version 3.11 --extra app --extra model --extra test pyproject.toml -o requirements.lock
-	@$(UV) compile $(LOCK_FLAGS) --no-annotate --python-version 3.11 --constraint requirements.lock pyproject.toml -o infra/requirements.lock
-	@{ echo '# For `pulumi install`. Written by `make lock`, without hashes: pip refuses them beside an editable package.'; \
-	echo '--editable ..'; grep -oE '^[^ ]+==[^ ]+' infra/requirements.lock; } >stacks/requirements.txt
-	@$(RUN)/python -c '$(EXTRA)' app | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 --constraint requirements.lock - -o app/requirements.lock
-	@$(RUN)/python -c '$(EXTRA)' model | $(UV) compile $(LOCK_FLAGS) --python-version 3.13 - -o app/builtin_model/requirements.lock
-	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 eco2/_cli/containers/requirements.in -o eco2/_cli/containers/requirements.lock
-	@$(UV) compile $(LOCK_FLAGS) --no-deps --python-version 3.13 compose/dev/requirements.in -o compose/dev/requirements.lock
-	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 docs/requirements.in -o docs/requirements.lock
-	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 lab/builder/conda_client/requirements.in -o lab/builder/conda_client/requirements.lock
-	@$(UV) compile $(LOCK_FLAGS) --no-annotate --python-version 3.11 --constraint requirements.lock lab/extras/requirements.in -o lab/extras/requirements.lock
-	@$(UV) compile $(LOCK_FLAGS) --python-version 3.13 lab/envoy/requirements.in -o lab/envoy/requirements.lock
-	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/render/requirements.in -o tests/render/requirements.lock
-	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/containers/support/ollama/requirements.in -o tests/containers/support/ollama/requirements.lock
-	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/aws/requirements.in -o tests/aws/requirements.lock
-	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 tests/bench/requirements.in -o tests/bench/requirements.lock
-	@$(UV) compile $(LOCK_FLAGS) --python-version 3.11 --no-emit-package openvino-telemetry tests/bench/model/requirements.in -o tests/bench/model/requirements.lock
-	@for series in 5.4 5.5 5.6; do printf '%s\n' "celery==$$series.*" "kombu==$$series.*" "amqp<5.4" | \
-	$(UV) compile $(LOCK_FLAGS) --no-annotate --python-version 3.11 - -o tests/data/celery/celery-$$series.lock || exit; done
-	@echo gevent | $(UV) compile $(LOCK_FLAGS) --no-annotate --python-version 3.11 - -o tests/data/celery/gevent.lock
-	@echo 'celery[redis]' | $(UV) compile --no-header --no-annotate --python-version 3.13 --constraint app/requirements.lock - -o examples/celery/requirements.txt
-	@echo pika | $(UV) compile --no-header --no-annotate --python-version 3.13 - -o examples/queues/requirements.txt
-	@printf '%s\n' $(OF_DJANGO) | $(UV) compile --no-header --no-annotate --python-version 3.13 --constraint app/requirements.lock - -o examples/django/requirements.txt
+lock: $(VENV)/deployable ## Regenerate the lock files, and keep their pins unless you upgrade them: make lock [UPGRADE=all|fastapi,redis] [DAYS=7]
+	@$(RUN)/python -m lab._locks --upgrade='$(UPGRADE)' --days='$(DAYS)'
 	@$(PYTHON) -m lab.packages maven
 	@jars=$$(mktemp -d) && \
 	mvn --batch-mode --quiet --file lab/kafka/pom.xml dependency:copy-dependencies -DoutputDirectory=$$jars && \
 	(cd $$jars && sha256sum *.jar) >lab/kafka/jars.lock && rm -r $$jars
-OF_DJANGO := celery dj-database-url 'django<6' django-celery-beat flower gunicorn 'psycopg[binary]'
-# Prints the requirements of one extra. The images need none of the package's base dependencies.
-EXTRA := import sys, tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["optional-dependencies"][sys.argv[1]], sep="\n")
-LOCK_FLAGS := --generate-hashes --no-header --no-emit-index-url --no-emit-find-links
+UPGRADE :=
+# An upgrade skips the releases of this many recent days, like Dependabot (.github/dependabot.yml).
+DAYS := 7
 
 settings: $(VENV)/installed ## Write docs/reference/settings.md, the table of all settings, from Pulumi.yaml
 	@$(RUN)/python -m infra.config.page
@@ -292,33 +269,22 @@ $(RUN)/actionlint: .github/actionlint/go.mod .github/actionlint/go.sum | $(VENV)
 	@CGO_ENABLED=0 GOFLAGS=-trimpath GOWORK=off go build -C $(<D) -ldflags='-s -w' -o $(CURDIR)/$@ github.com/rhysd/actionlint/cmd/actionlint
 	@touch $@
 
-# checkov checks the rendered manifests. It has its own environment, because its dependencies conflict with ours.
 checkov: $(VENV)-checkov/installed
-$(VENV)-checkov/installed: tests/render/requirements.lock | $(VENV)/installed
-	@echo "installing checkov into $(VENV)-checkov ..."
-	@$(PYTHON) -m venv --clear --without-pip $(VENV)-checkov
-	@$(UV) install --python $(VENV)-checkov $(AS_LOCKED) tests/render/requirements.lock
-	@touch $@
 
-# The AWS emulator has its own environment, because it starts containers if it can import the package `docker`.
-$(VENV)-ministack/installed: tests/aws/requirements.lock | $(VENV)/installed
-	@echo "installing MiniStack into $(VENV)-ministack ..."
-	@$(PYTHON) -m venv --clear --without-pip $(VENV)-ministack
-	@$(UV) install --python $(VENV)-ministack $(AS_LOCKED) tests/aws/requirements.lock
-	@touch $@
-
-# The libraries that the benchmarks compare with. They are not dependencies of the product.
-$(VENV)-bench/installed: tests/bench/requirements.lock | $(VENV)/installed
-	@echo "installing the benchmarks' packages into $(VENV)-bench ..."
-	@$(PYTHON) -m venv --clear --without-pip $(VENV)-bench
-	@$(UV) install --python $(VENV)-bench $(AS_LOCKED) tests/bench/requirements.lock
-	@touch $@
-
+# These tools have their own environments.
+# checkov checks the rendered manifests. Its dependencies conflict with ours.
+$(VENV)-checkov/installed: tests/render/requirements.lock
+# The AWS emulator starts containers if it can import the package `docker`.
+$(VENV)-ministack/installed: tests/aws/requirements.lock
+# The benchmarks compare with these libraries, which are not dependencies of the product.
+$(VENV)-bench/installed: tests/bench/requirements.lock
 # About 6 GB, because torch for Linux comes with CUDA.
-$(VENV)-model-peers/installed: tests/bench/model/requirements.lock | $(VENV)/installed
-	@echo "installing torch and OpenVINO into $(VENV)-model-peers ..."
-	@$(PYTHON) -m venv --clear --without-pip $(VENV)-model-peers
-	@$(UV) install --python $(VENV)-model-peers $(AS_LOCKED) tests/bench/model/requirements.lock
+$(VENV)-model-peers/installed: tests/bench/model/requirements.lock
+
+$(patsubst %,$(VENV)-%/installed,checkov ministack bench model-peers): | $(VENV)/installed
+	@echo "installing $^ into $(@D) ..."
+	@$(PYTHON) -m venv --clear --without-pip $(@D)
+	@$(UV) install --python $(@D) $(AS_LOCKED) $^
 	@touch $@
 
 preflight:

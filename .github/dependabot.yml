@@ -1,5 +1,5 @@
 # Updates the pinned actions and the images in compose.yaml. Update the image tags in Pulumi.yaml to match
-# (docs/how-to/upgrade.md). Python packages are updated by `make lock`, which also writes their hashes.
+# (docs/how-to/upgrade.md). Python packages are upgraded before each release, by `make lock UPGRADE=all`.
 version: 2
 updates:
   - package-ecosystem: github-actions

@@ -1,0 +1,1 @@
+"""Writes the Python lock files for `make lock`."""
