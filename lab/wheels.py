@@ -3,7 +3,7 @@
 import platform
 import sys
 
-NEWEST_PYTHON = (3, 14)
+NEWEST_PYTHON = (3, 15)
 
 
 def install_problem(version: tuple[int, int], system: str, machine: str) -> str:

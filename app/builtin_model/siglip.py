@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-import onnxruntime
 from numpy.typing import NDArray
 from onnx import NodeProto, TensorProto, helper, numpy_helper
 from PIL import Image
@@ -219,6 +218,9 @@ class _Graph:
 
 
 def _create_inference_session(model: bytes, weights: Path, threads: int) -> Any:
+    # The rest of this package is also tested on versions of Python for which onnxruntime has no wheel.
+    import onnxruntime
+
     options = onnxruntime.SessionOptions()
     options.intra_op_num_threads = threads
     options.add_session_config_entry("session.intra_op.allow_spinning", "0")

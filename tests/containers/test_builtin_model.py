@@ -22,6 +22,7 @@ DATA = ROOT / "tests" / "data"
 
 @pytest.fixture(scope="module")
 def weights_file():
+    pytest.importorskip("onnxruntime", reason="onnxruntime has no wheel for Python 3.15")
     return weights.ensure_weights(get_cache_root() / "weights")
 
 

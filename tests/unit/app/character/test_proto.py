@@ -3,7 +3,7 @@ from pathlib import Path
 
 import pytest
 
-protoc = pytest.importorskip("grpc_tools.protoc", reason="grpcio-tools is not installed on Python 3.14")
+protoc = pytest.importorskip("grpc_tools.protoc", reason="grpcio-tools has no wheel for Python 3.14 or later")
 
 ROOT = Path(__file__).parents[4]
 PROTO = "app/character/character.proto"
