@@ -113,11 +113,11 @@ config:
     description: nginx image. It runs only in your own program, where it serves the `static` files of a `Web`.
   redisExporterImage:
     type: string
-    default: oliver006/redis_exporter:v1.69.0
+    default: oliver006/redis_exporter:v1.99.0
     description: Image of the Prometheus exporter for Redis.
   postgresExporterImage:
     type: string
-    default: quay.io/prometheuscommunity/postgres-exporter:v0.17.1
+    default: quay.io/prometheuscommunity/postgres-exporter:v0.19.0
     description: Image of the Prometheus exporter for the single PostgreSQL server.
 
   # operators

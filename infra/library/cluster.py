@@ -26,7 +26,7 @@ class Images:
     """The RabbitMQ image. Read docs/how-to/upgrade.md before you change it. Setting: ``eco2:rabbitmqImage``."""
     redis: pulumi.Input[str] = "redis:8.2.10"
     """The Redis image. Setting: ``eco2:redisImage``."""
-    redis_exporter: pulumi.Input[str] = "oliver006/redis_exporter:v1.69.0"
+    redis_exporter: pulumi.Input[str] = "oliver006/redis_exporter:v1.99.0"
     """The image of the Redis metrics exporter. Setting: ``eco2:redisExporterImage``."""
     cluster_operator: pulumi.Input[str] = ""
     """Overrides the image in the manifest of RabbitMQ's cluster operator. Setting: ``eco2:clusterOperatorImage``."""

@@ -310,14 +310,8 @@ IMAGES: tuple[Image, ...] = (
     ),
     _conda_program_image(S3, SEAWEEDFS, "weed"),
     _conda_program_image(TRAEFIK, TRAEFIK_PACKAGE, "traefik"),
-    *(
-        DebianImage(
-            name=f"{store}-exporter",
-            files=RootFileSystem(packages=(f"prometheus-{store}-exporter",)),
-            config=ImageConfig(entrypoint=(f"prometheus-{store}-exporter",), user="10001:10001"),
-        )
-        for store in ("redis", "postgres")
-    ),
+    ProgramImage(name="redis-exporter", path="/redis_exporter", program="redis_exporter"),
+    ProgramImage(name="postgres-exporter", path="/bin/postgres_exporter", program="postgres_exporter"),
     DockerfileImage(name="model", context="lab/model", bases={"BASE": "app"}),
     ProgramImage(name="cluster-operator", path="/manager"),
     ProgramImage(name="topology-operator", path="/manager", program="messaging-topology-operator"),

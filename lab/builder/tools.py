@@ -46,9 +46,11 @@ _PROGRAMS: Mapping[str, Sequence[str]] = {
         "cluster-operator",
         "local-path-provisioner",
         "messaging-topology-operator",
+        "postgres_exporter",
         "prometheus",
         "prometheus-config-reloader",
         "prometheus-operator",
+        "redis_exporter",
     ),
     "pulumi": ("pulumi", "pulumi-resource-kubernetes"),
 }
