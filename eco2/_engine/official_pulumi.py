@@ -11,12 +11,13 @@ from pathlib import Path
 from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.processes import CommandError, run
-from infra.library._versions import OLDEST_PULUMI, format_version
+from infra.library._versions import OLDEST_PULUMI, RECOMMENDED_PULUMI, format_version
 
 LANGUAGE_HOST = "pulumi-language-python"
 WRAPPER_FOLDER = "pulumi-wrapper"
 """The folder of the script `pulumi` that `eco2 env` puts on PATH."""
-WANTED = f"Pulumi {format_version(OLDEST_PULUMI)} or later"
+WANTED = f"Pulumi {format_version(RECOMMENDED_PULUMI)} or later"
+DOWNLOAD_PAGE = "https://www.pulumi.com/docs/install/"
 
 _WITHOUT_CLOUD = {"PULUMI_SKIP_UPDATE_CHECK": "true", "PULUMI_DISABLE_REGISTRY_RESOLVE": "true"}
 """Without these, Pulumi contacts its cloud to check for updates and to locate plugins."""
@@ -63,7 +64,7 @@ def _is_recent(engine: str) -> bool:
     if match and (int(match[1]), int(match[2])) >= OLDEST_PULUMI:
         return True
     problem = f"is version {match[0]}" if match else "does not report its version"
-    say(f"{engine} {problem}, so it is not used: {WANTED} is needed")
+    say(f"{engine} {problem}, so it is not used. Eco² supports {WANTED}")
     return False
 
 

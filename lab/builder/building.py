@@ -45,6 +45,10 @@ def ensure_pulumi(checkout: Checkout) -> dict[str, Path]:
     return _ensure_built(_find_tool(checkout, "pulumi"))
 
 
+def is_pulumi_built(checkout: Checkout) -> bool:
+    return _find_tool(checkout, "pulumi").is_built(Cache(get_cache_root()))
+
+
 def ensure_kubectl(checkout: Checkout) -> Path:
     """Return the nodes' kubectl if it is already built. Otherwise, build kubectl alone."""
     tool = _find_tool(checkout, "kubectl")

@@ -11,6 +11,7 @@ from eco2._base.paths import Checkout
 from eco2._cli.preview.planning import ensure_pulumi_programs
 from eco2._engine.official_pulumi import LANGUAGE_HOST, has_official_pulumi, install_kubernetes_plugin
 from eco2._engine.workspace import Workspace
+from lab.builder import substitutes
 
 PLUGIN = Path("plugins/resource-kubernetes-v4.34.2/pulumi-resource-kubernetes")
 
@@ -67,9 +68,19 @@ def test_old_pulumi_is_reported_and_skipped(
 ) -> None:
     (home / PLUGIN).touch(mode=0o755)
     install(home, version)
-    with pytest.raises(CliError, match=r"install Pulumi 3\.187 or later.*Go is missing"):
+    with pytest.raises(CliError, match=r"(?s)faster.*Pulumi 3\.238 or later from https://.*Go is missing"):
         ensure_pulumi_programs(Checkout.locate_current())
     assert capsys.readouterr().out.count(message) == 1
+
+
+@pytest.mark.parametrize("is_built", [False, True])
+def test_installation_is_advised_before_pulumi_is_compiled(home, monkeypatch, capsys, is_built) -> None:
+    (home / "bin" / "pulumi").unlink()
+    monkeypatch.setattr(substitutes, "find_go_problems", lambda *_: [])
+    monkeypatch.setattr(substitutes, "is_pulumi_built", lambda _: is_built)
+    monkeypatch.setattr(substitutes, "ensure_pulumi", lambda _: {"printed before": capsys.readouterr().out})
+    printed = ensure_pulumi_programs(Checkout.locate_current())["printed before"]
+    assert ("faster than compiling it: get Pulumi 3.238 or later from https://" in printed) != is_built
 
 
 def test_lab_engine_is_not_treated_as_official(home: Path) -> None:
