@@ -1,12 +1,11 @@
 """Runs the API: ``python -m app.api``."""
 
-import asyncio
-import socket
-import time
 from types import FrameType
 
 import uvicorn
+from fastapi import FastAPI
 
+from app.api._url_limits import UrlLimitProtocol
 from app.api.app import create_app
 from app.runtime.health import LoopHealth, serve
 from app.runtime.loop import Loop
@@ -17,7 +16,7 @@ _KEEP_ALIVE_SECONDS = 75
 """The gateway closes idle connections first, so no request is in flight when this server closes one."""
 _GRACE_SECONDS = 60
 
-_SHUTDOWN_DELAY_SECONDS = 4.0
+_SHUTDOWN_DELAY_SECONDS = 4
 """How long the server keeps accepting requests after SIGTERM. Nodes learn of the shutdown slightly later and keep
 sending new connections until then. Responses during this time close their keep-alive connections. A client that stays
 idle throughout may still find its connection closed just as it sends."""
@@ -38,28 +37,14 @@ class Server(uvicorn.Server):
         self.config.app.state.hub.close()  # type: ignore[union-attr]
         super().handle_exit(sig, frame)
 
-    async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
-        """Keeps serving for a moment, with ``Connection: close`` on every response.
 
-        uvicorn alone would refuse new connections and close idle ones at once, even with a request in flight.
-        """
-        self.server_state.default_headers = [*self.server_state.default_headers, (b"connection", b"close")]
-        deadline = time.monotonic() + _SHUTDOWN_DELAY_SECONDS
-        while not self.force_exit and time.monotonic() < deadline:
-            await asyncio.sleep(0.1)
-        await super().shutdown(sockets)
-
-
-def main() -> None:
-    """Serves until SIGTERM, then finishes the running requests."""
-    settings = ApiSettings()
-    configure_process("scan-api", settings)
-    config = uvicorn.Config(
-        create_app(settings),
+def create_server_config(app: FastAPI, port: int) -> uvicorn.Config:
+    return uvicorn.Config(
+        app,
         host="0.0.0.0",
-        port=settings.port,
+        port=port,
         loop=f"{Loop.__module__}:{Loop.__name__}",
-        http="httptools",
+        http=UrlLimitProtocol,
         ws="none",
         access_log=False,
         log_config=None,
@@ -67,8 +52,16 @@ def main() -> None:
         # The application does not use the client's address.
         proxy_headers=False,
         timeout_keep_alive=_KEEP_ALIVE_SECONDS,
+        timeout_lame_duck=_SHUTDOWN_DELAY_SECONDS,
         timeout_graceful_shutdown=_GRACE_SECONDS,
     )
+
+
+def main() -> None:
+    """Serves until SIGTERM, then finishes the running requests."""
+    settings = ApiSettings()
+    configure_process("scan-api", settings)
+    config = create_server_config(create_app(settings), settings.port)
     health = LoopHealth()
     # Probes have their own port. Behind thousands of requests they would time out, and kubelet would kill the busiest
     # process.

@@ -11,6 +11,7 @@ from fastapi import FastAPI
 
 from app.api import _items, classify, me, metrics, openapi, page, progress
 from app.api._resumer import Resumer
+from app.api._url_limits import UrlLimitMiddleware
 from app.api._version import VERSION
 from app.api.dead_letters import HEARTBEAT_SECONDS, DeadLetterConsumer, FailScan
 from app.api.event_stream import StreamingApp
@@ -63,6 +64,7 @@ def create_app(settings: ApiSettings) -> FastAPI:
     for module in (classify, progress, _items, me, metrics, page, openapi):
         app.include_router(module.router)
     app.mount("/web", page.PageFiles(), name="web")
+    app.add_middleware(UrlLimitMiddleware)
     app.add_middleware(metrics.RequestMetricsMiddleware)
     app.openapi = partial(openapi.build_openapi_document, app)  # type: ignore[method-assign]
     return app

@@ -1,24 +1,19 @@
-"""Reads a scan request: a form with a photo (RFC 7578), or a JSON document with an image URL.
-
-Parts of a form are identified by name alone, because clients differ in the file names, types and encodings they send.
-"""
+"""Reads a scan request: a form with a photo (RFC 7578), or a JSON document with an image URL."""
 
 import hashlib
 import json
 import time
-from collections.abc import AsyncIterator, Iterator
-from email.message import Message as Header
+from collections.abc import AsyncIterator
 from http import HTTPStatus
+from itertools import islice
 from tempfile import SpooledTemporaryFile
 from typing import Any, BinaryIO, cast
 
 from fastapi import Request
 from fastapi.exceptions import RequestValidationError
 from pydantic import BaseModel, ConfigDict, Field, TypeAdapter, ValidationError
-from python_multipart.exceptions import FormParserError
-from python_multipart.multipart import MultipartParser
-from starlette.datastructures import UploadFile
 
+from app.api._form import CALLBACK, LANGUAGE, TEXT, invalid_form_error, read_form
 from app.api._language import FIELD_DESCRIPTION, LanguageField
 from app.api.problems import Problem, overloaded_error
 from app.api.shedding import WAIT_SECONDS, ConcurrencyLimiter
@@ -29,17 +24,7 @@ from app.network.addresses import AddressRefused, check_url
 from app.photos.pictures import DECODERS, PHOTO_FORMATS, DecoderPool, prepare_photo
 from app.state.scans import NewScan
 
-PHOTO = "image"
-TEXT = "user_input"
-CALLBACK = "callback_url"
-LANGUAGE = "language"
-_FIELDS = (PHOTO, TEXT, CALLBACK, LANGUAGE)
 _LANGUAGE_FIELD: TypeAdapter[Language | None] = TypeAdapter(LanguageField)
-
-_TEXT_BYTES = 8 * 1024
-_PARTS_MAX = 6
-_KOREAN = frozenset({"cp949", "euc-kr", "ks_c_5601-1987", "ms949", "windows-949"})
-"""The names that Windows and Java use for the legacy Korean encoding."""
 
 _USER_INPUT_CHARACTERS = 500
 _USER_INPUT = "A question about the item in the photo."
@@ -49,6 +34,7 @@ _CALLBACK = "A public HTTPS URL that receives a webhook when the scan ends."
 _MIB = 1024 * 1024
 _PHOTO_BYTES = 10 * _MIB
 _JSON_BYTES = 16 * 1024
+_REPORTED_FIELDS_MAX = 20
 _JSON_TOO_LARGE = "The JSON document is too large. The limit is 16 KB."
 
 _PHOTOS_MAX = 64
@@ -187,146 +173,6 @@ def _hash_and_prepare_photo(photo: SpooledTemporaryFile[bytes]) -> tuple[Any, by
     return digest, prepare_photo(cast(BinaryIO, photo))
 
 
-async def read_form(content_type: str, body: AsyncIterator[bytes], photo: BinaryIO) -> dict[str, str]:
-    """Writes the form's photo to a file, and returns the text fields by name. Raises ``Problem``."""
-    header = Header()
-    header["Content-Type"] = content_type
-    boundary = _get_header_parameter(header, "boundary").rstrip().encode("latin-1", "replace")
-    if not boundary:
-        raise _broken_form_error("The header Content-Type names no boundary")
-    parts = _FormParts()
-    file = UploadFile(photo)
-    try:
-        parser = _create_multipart_parser(boundary, parts)
-        async for chunk in body:
-            parser.write(chunk)
-            for piece in parts.photo_chunks():
-                await file.write(piece)
-    except FormParserError as error:
-        raise _broken_form_error(f"The form cannot be read: {error}") from error
-    parts.check_complete()
-    return parts.text_fields(_get_header_parameter(header, "charset"))
-
-
-def _get_header_parameter(header: Header, name: str, header_name: str = "Content-Type") -> str:
-    """Returns a header parameter, or "" if it is missing or RFC 2231-encoded.
-
-    Decoding such a parameter would look up a client-chosen encoding name, and Python caches every name that it looks
-    up.
-    """
-    value = header.get_param(name, header=header_name)
-    return value if isinstance(value, str) else ""
-
-
-def _create_multipart_parser(boundary: bytes, parts: "_FormParts") -> MultipartParser:
-    """Returns a parser that skips a preamble. The library rejects one, so it is fed as an ignored first part."""
-    parser = MultipartParser(boundary)
-    parser.write(b"--%b\r\n\r\n\r\n" % boundary)
-    parser.callbacks = {
-        "on_part_begin": parts.on_begin,
-        "on_header_field": parts.on_header_name,
-        "on_header_value": parts.on_header_value,
-        "on_header_end": parts.on_header_end,
-        "on_headers_finished": parts.on_head,
-        "on_part_data": parts.on_data,
-        "on_part_end": parts.on_end,
-    }
-    return parser
-
-
-class _FormParts:
-    """Collects the parts that the parser reports."""
-
-    def __init__(self) -> None:
-        self._head = Header()
-        self._header_name = b""
-        self._header_value = b""
-        self._name: str | None = None
-        """The name of the current part, or None before the first boundary."""
-        self._ended = 0
-        """The number of finished parts, including the preamble."""
-        self._names: set[str] = set()
-        self._photo: list[bytes] = []
-        self._texts: dict[str, tuple[bytearray, str]] = {}
-        """Each text field's bytes and declared encoding."""
-
-    def on_begin(self) -> None:
-        self._head = Header()
-        if self._ended > _PARTS_MAX:
-            raise _broken_form_error("The form has too many parts")
-
-    def on_header_name(self, data: bytes, start: int, end: int) -> None:
-        self._header_name += data[start:end]
-
-    def on_header_value(self, data: bytes, start: int, end: int) -> None:
-        self._header_value += data[start:end]
-
-    def on_header_end(self) -> None:
-        self._head[self._header_name.decode()] = self._header_value.decode(errors="replace")
-        self._header_name = self._header_value = b""
-
-    def on_head(self) -> None:
-        name = _get_header_parameter(self._head, "name", header_name="Content-Disposition")
-        if not name:
-            raise _broken_form_error("A part of the form has no name in its header Content-Disposition")
-        if name not in _FIELDS:
-            raise invalid_form_error(f"Unknown form field {name[:200]!r}. Allowed fields: {', '.join(_FIELDS)}.")
-        if name == PHOTO and PHOTO in self._names:
-            raise _broken_form_error(f"The form has more than one field `{PHOTO}`")
-        self._name = name
-        self._names.add(name)
-        if name != PHOTO:
-            self._texts[name] = bytearray(), _get_header_parameter(self._head, "charset")
-
-    def on_data(self, data: bytes, start: int, end: int) -> None:
-        if self._name == PHOTO:
-            self._photo.append(data[start:end])
-        elif self._name is not None:
-            text, _ = self._texts[self._name]
-            text += data[start:end]
-            if len(text) > _TEXT_BYTES:
-                raise _broken_form_error(f"The field `{self._name}` is longer than {_TEXT_BYTES // 1024} KB")
-
-    def on_end(self) -> None:
-        self._name = None
-        self._ended += 1
-
-    def photo_chunks(self) -> Iterator[bytes]:
-        """Yields the photo data received since the last call."""
-        while self._photo:
-            yield self._photo.pop(0)
-
-    def check_complete(self) -> None:
-        """Raises ``Problem`` if the form is incomplete."""
-        if not self._ended:
-            raise _broken_form_error("The boundary that the header Content-Type names is not in the body")
-        if self._name is not None:
-            raise _broken_form_error(f"The form ends in the middle of its field `{self._name}`")
-        if PHOTO not in self._names:
-            raise invalid_form_error(f"The form needs a photo in its field `{PHOTO}`.")
-
-    def text_fields(self, charset: str) -> dict[str, str]:
-        """Returns the decoded text fields. ``charset`` is the encoding that the form declares."""
-        return {name: _decode_text(text, part_charset, charset) for name, (text, part_charset) in self._texts.items()}
-
-
-def _decode_text(text: bytearray, *charsets: str) -> str:
-    """Decodes as UTF-8 whenever possible, because some clients declare the wrong encoding."""
-    try:
-        return text.decode()
-    except UnicodeDecodeError:
-        is_korean = not _KOREAN.isdisjoint(map(str.lower, charsets))
-        return text.decode("cp949" if is_korean else "latin-1", "replace")
-
-
-def invalid_form_error(detail: str) -> Problem:
-    return Problem(HTTPStatus.UNPROCESSABLE_ENTITY, "invalid-form", detail)
-
-
-def _broken_form_error(detail: str) -> Problem:
-    return Problem(HTTPStatus.BAD_REQUEST, "broken-form", f"{detail}.")
-
-
 async def _read_limited_body(request: Request, limit_bytes: int, above: str) -> AsyncIterator[bytes]:
     """Yields the body in chunks. Raises ``Problem`` as soon as it exceeds the limit."""
     size = 0
@@ -351,7 +197,7 @@ async def _read_json(request: Request, user: str, language: Language) -> NewScan
     except RecursionError as error:
         raise Problem(HTTPStatus.BAD_REQUEST, "broken-json", "The body is nested too deeply.") from error
     try:
-        scan = ScanByAddress.model_validate(document)
+        scan = ScanByAddress.model_validate(_limit_unknown_fields(document))
     except ValidationError as error:
         raise RequestValidationError([{**item, "loc": ("body", *item["loc"])} for item in error.errors()]) from error
     check_image_url(scan.image_url)
@@ -367,6 +213,14 @@ async def _read_json(request: Request, user: str, language: Language) -> NewScan
         callback_url=callback_url,
         language=scan.language or language,
     )
+
+
+def _limit_unknown_fields(document: object) -> object:
+    """Keeps only the first unknown fields, because each one costs an entry in the error response."""
+    if not isinstance(document, dict):
+        return document
+    known = document.keys() & ScanByAddress.model_fields.keys()
+    return dict(islice(document.items(), _REPORTED_FIELDS_MAX)) | {name: document[name] for name in known}
 
 
 def check_image_url(url: str) -> None:

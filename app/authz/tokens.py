@@ -9,6 +9,9 @@ from pydantic import BaseModel, ConfigDict, JsonValue, ValidationError
 from app.authz.blocklist import JTI_CHARACTERS
 from app.domain.users import UserId
 
+_CONTAINERS_MAX = 4000
+"""Arrays and objects are the most expensive values to parse. Real claims of 32 KB have far fewer."""
+
 
 class BadToken(ValueError):
     """The token does not identify a user. The message is sent to the client and contains no part of the token."""
@@ -45,11 +48,17 @@ def read_payload(payload: str) -> Token:
     """Decodes a base64url JWT payload. Raises ``BadToken``."""
     try:
         signed = urlsafe_b64decode(payload + "=" * (-len(payload) % 4))
-        claims = _Claims.model_validate_json(signed)
+        claims = _parse_claims(signed)
     except ValueError as error:
         is_about_user = isinstance(error, ValidationError) and error.errors()[0]["loc"] == ("sub",)
         raise BadToken("the token's sub names no user" if is_about_user else "the token cannot be read") from None
     return Token(id=_token_id(claims, signed), user=claims.sub, expires=claims.exp)
+
+
+def _parse_claims(signed: bytes) -> _Claims:
+    if signed.count(b"[") + signed.count(b"{") > _CONTAINERS_MAX:
+        raise ValueError("too many arrays and objects")
+    return _Claims.model_validate_json(signed)
 
 
 def _token_id(claims: _Claims, signed: bytes) -> str:

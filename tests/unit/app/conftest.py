@@ -7,6 +7,7 @@ from typing import Any
 from unittest.mock import patch
 
 import pytest
+from fastapi import FastAPI
 from fastapi.testclient import TestClient
 from opentelemetry.sdk.trace import ReadableSpan
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
@@ -256,6 +257,16 @@ class Api:
 
 @pytest.fixture
 def api(environment: Mapping[str, str]) -> Iterator[Api]:
+    with create_app_with_fakes() as (app, services):
+        app.dependency_overrides[get_services] = lambda: services
+        # The lifespan does not run, so the app opens no connections.
+        client = TestClient(app, raise_server_exceptions=False)
+        yield Api(client, services.scans, services.hub, services.memory, services.users)
+
+
+@contextmanager
+def create_app_with_fakes() -> Iterator[tuple[FastAPI, Any]]:
+    """Yields the API's app, and its services."""
     settings = ApiSettings()
     scans: Any = FakeScans()
     users: Any = FakeUsers()
@@ -269,10 +280,7 @@ def api(environment: Mapping[str, str]) -> Iterator[Api]:
         webhooks=Webhooks(settings),
         erasure=scans,
     )
-    app = create_app(settings)
-    app.dependency_overrides[get_services] = lambda: services
-    # The lifespan does not run, so the app opens no connections.
-    yield Api(TestClient(app, raise_server_exceptions=False), scans, services.hub, services.memory, users)
+    yield create_app(settings), services
     services.uploads.close()
 
 

@@ -9,10 +9,9 @@ from types import SimpleNamespace
 from typing import Any
 
 import httpx
-import uvicorn
 
 from app.api import __main__ as program
-from app.api.__main__ import Server
+from app.api.__main__ import Server, create_server_config
 from app.runtime.health import STILL_SECONDS, LoopHealth
 
 
@@ -21,12 +20,14 @@ class App:
 
     def __init__(self) -> None:
         self.closed = False
+        self.scopes: list[Any] = []
         self.state = SimpleNamespace(hub=SimpleNamespace(close=self._close))
 
     def _close(self) -> None:
         self.closed = True
 
     async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
+        self.scopes.append(scope)
         await send({"type": "http.response.start", "status": 202, "headers": [(b"content-length", b"2")]})
         await send({"type": "http.response.body", "body": b"{}"})
 
@@ -41,7 +42,9 @@ class RunningServer:
         self.app = App()
         self._listener = socket.create_server(("127.0.0.1", 0))
         self.url = f"http://127.0.0.1:{self._listener.getsockname()[1]}"
-        config = uvicorn.Config(self.app, http="httptools", lifespan="off", log_config=None, timeout_keep_alive=3600)  # type: ignore[arg-type]
+        config = create_server_config(self.app, port=0)
+        config.lifespan = "off"
+        config.timeout_keep_alive = 3600
         self.health = LoopHealth(lambda: self.seconds)
         self.server = Server(config, self.health)
         self._served = asyncio.create_task(self.server._serve([self._listener]))
@@ -111,13 +114,13 @@ def test_shutdown_still_serves_late_connections(monkeypatch: Any) -> None:
 
 def test_idle_connection_does_not_delay_shutdown(monkeypatch: Any) -> None:
     """The server never closes the idle connection for its age, so waiting for that would time out."""
-    monkeypatch.setattr(program, "_SHUTDOWN_DELAY_SECONDS", 0.5)
+    monkeypatch.setattr(program, "_SHUTDOWN_DELAY_SECONDS", 1)
 
     async def run() -> None:
         async with RunningServer() as serving, httpx.AsyncClient(base_url=serving.url, timeout=60) as http:
             await http.post("/", content=b"{}")
             serving.end()
-            assert await serving.ended() > 0.4
+            assert await serving.ended() > 0.9
 
     asyncio.run(run())
 

@@ -55,6 +55,12 @@ def test_token_id_ignores_encoding_variants() -> None:
     assert {id_of(f" {token}"), id_of(f"{token}="), forwarded.id} == {id_of(token)}
 
 
+def test_token_may_have_many_roles_but_not_thousands_of_nested_values() -> None:
+    assert id_of(jwt(jti="one", resource_access={f"client-{n}": {"roles": ["a"]} for n in range(1500)})) == "one"
+    with pytest.raises(BadToken, match="cannot be read"):
+        id_of(jwt(jti=[[[]]] * 2000))
+
+
 def test_corrupted_token_is_parsed_or_cleanly_rejected() -> None:
     rng = random.Random(1)
     refused = 0

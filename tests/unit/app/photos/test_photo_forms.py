@@ -11,8 +11,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from PIL import Image
 
+from app.api._form import TEXT, read_form
 from app.api.problems import Problem
-from app.api.uploads import TEXT, read_form
 from tests.unit.app.conftest import Api
 
 QUESTION = "뚜껑은요?"

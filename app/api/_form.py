@@ -1,0 +1,167 @@
+"""Reads a form with a photo (RFC 7578).
+
+Parts of a form are identified by name alone, because clients differ in the file names, types and encodings they send.
+"""
+
+from collections.abc import AsyncIterator, Iterator
+from http import HTTPStatus
+from typing import BinaryIO
+
+from python_multipart.exceptions import FormParserError
+from python_multipart.multipart import DEFAULT_MAX_HEADER_SIZE, MultipartParser, parse_options_header
+from starlette.datastructures import UploadFile
+
+from app.api.problems import Problem
+
+PHOTO = "image"
+TEXT = "user_input"
+CALLBACK = "callback_url"
+LANGUAGE = "language"
+_FIELDS = (PHOTO, TEXT, CALLBACK, LANGUAGE)
+
+_TEXT_BYTES = 8 * 1024
+_PARTS_MAX = 6
+_PARAMETERS_MAX = 50
+_KOREAN = frozenset({b"cp949", b"euc-kr", b"ks_c_5601-1987", b"ms949", b"windows-949"})
+"""The names that Windows and Java use for the legacy Korean encoding."""
+
+
+async def read_form(content_type: str, body: AsyncIterator[bytes], photo: BinaryIO) -> dict[str, str]:
+    """Writes the form's photo to a file, and returns the text fields by name. Raises ``Problem``."""
+    parameters = _parse_parameters("Content-Type", content_type.encode("latin-1", "replace"))
+    boundary = parameters.get(b"boundary", b"").rstrip()
+    if not boundary:
+        raise _broken_form_error("The header Content-Type names no boundary")
+    parts = _FormParts()
+    file = UploadFile(photo)
+    try:
+        parser = _create_multipart_parser(boundary, parts)
+        async for chunk in body:
+            parser.write(chunk)
+            for piece in parts.photo_chunks():
+                await file.write(piece)
+    except FormParserError as error:
+        raise _broken_form_error(f"The form cannot be read: {error}") from error
+    parts.check_complete()
+    return parts.text_fields(parameters.get(b"charset", b""))
+
+
+def _parse_parameters(name: str, value: bytes) -> dict[bytes, bytes]:
+    """Returns a header's parameters, except RFC 2231-encoded ones. Raises ``Problem``."""
+    if len(value) > DEFAULT_MAX_HEADER_SIZE or value.count(b";") > _PARAMETERS_MAX:
+        raise _broken_form_error(f"The header {name} is too long, or has more than {_PARAMETERS_MAX} parameters")
+    # The semicolon lets a header start with a parameter instead of a type.
+    return parse_options_header(b";" + value)[1]
+
+
+def _create_multipart_parser(boundary: bytes, parts: "_FormParts") -> MultipartParser:
+    """Returns a parser that skips a preamble. The library rejects one, so it is fed as an ignored first part."""
+    parser = MultipartParser(boundary)
+    parser.write(b"--%b\r\n\r\n\r\n" % boundary)
+    parser.callbacks = {
+        "on_part_begin": parts.on_begin,
+        "on_header_field": parts.on_header_name,
+        "on_header_value": parts.on_header_value,
+        "on_header_end": parts.on_header_end,
+        "on_headers_finished": parts.on_head,
+        "on_part_data": parts.on_data,
+        "on_part_end": parts.on_end,
+    }
+    return parser
+
+
+class _FormParts:
+    """Collects the parts that the parser reports."""
+
+    def __init__(self) -> None:
+        self._head: dict[bytes, bytes] = {}
+        """The current part's headers, by their lower-case names."""
+        self._header_name = b""
+        self._header_value = b""
+        self._name: str | None = None
+        """The name of the current part, or None before the first boundary."""
+        self._ended = 0
+        """The number of finished parts, including the preamble."""
+        self._names: set[str] = set()
+        self._photo: list[bytes] = []
+        self._texts: dict[str, tuple[bytearray, bytes]] = {}
+        """Each text field's bytes and declared encoding."""
+
+    def on_begin(self) -> None:
+        self._head = {}
+        if self._ended > _PARTS_MAX:
+            raise _broken_form_error("The form has too many parts")
+
+    def on_header_name(self, data: bytes, start: int, end: int) -> None:
+        self._header_name += data[start:end]
+
+    def on_header_value(self, data: bytes, start: int, end: int) -> None:
+        self._header_value += data[start:end]
+
+    def on_header_end(self) -> None:
+        self._head.setdefault(self._header_name.lower(), self._header_value)
+        self._header_name = self._header_value = b""
+
+    def on_head(self) -> None:
+        name = self._get_parameter("Content-Disposition", b"name").decode(errors="replace")
+        if not name:
+            raise _broken_form_error("A part of the form has no name in its header Content-Disposition")
+        if name not in _FIELDS:
+            raise invalid_form_error(f"Unknown form field {name[:200]!r}. Allowed fields: {', '.join(_FIELDS)}.")
+        if name == PHOTO and PHOTO in self._names:
+            raise _broken_form_error(f"The form has more than one field `{PHOTO}`")
+        self._name = name
+        self._names.add(name)
+        if name != PHOTO:
+            self._texts[name] = bytearray(), self._get_parameter("Content-Type", b"charset")
+
+    def _get_parameter(self, header: str, name: bytes) -> bytes:
+        return _parse_parameters(header, self._head.get(header.lower().encode(), b"")).get(name, b"")
+
+    def on_data(self, data: bytes, start: int, end: int) -> None:
+        if self._name == PHOTO:
+            self._photo.append(data[start:end])
+        elif self._name is not None:
+            text, _ = self._texts[self._name]
+            text += data[start:end]
+            if len(text) > _TEXT_BYTES:
+                raise _broken_form_error(f"The field `{self._name}` is longer than {_TEXT_BYTES // 1024} KB")
+
+    def on_end(self) -> None:
+        self._name = None
+        self._ended += 1
+
+    def photo_chunks(self) -> Iterator[bytes]:
+        """Yields the photo data received since the last call."""
+        while self._photo:
+            yield self._photo.pop(0)
+
+    def check_complete(self) -> None:
+        """Raises ``Problem`` if the form is incomplete."""
+        if not self._ended:
+            raise _broken_form_error("The boundary that the header Content-Type names is not in the body")
+        if self._name is not None:
+            raise _broken_form_error(f"The form ends in the middle of its field `{self._name}`")
+        if PHOTO not in self._names:
+            raise invalid_form_error(f"The form needs a photo in its field `{PHOTO}`.")
+
+    def text_fields(self, charset: bytes) -> dict[str, str]:
+        """Returns the decoded text fields. ``charset`` is the encoding that the form declares."""
+        return {name: _decode_text(text, part_charset, charset) for name, (text, part_charset) in self._texts.items()}
+
+
+def _decode_text(text: bytearray, *charsets: bytes) -> str:
+    """Decodes as UTF-8 whenever possible, because some clients declare the wrong encoding."""
+    try:
+        return text.decode()
+    except UnicodeDecodeError:
+        is_korean = not _KOREAN.isdisjoint(map(bytes.lower, charsets))
+        return text.decode("cp949" if is_korean else "latin-1", "replace")
+
+
+def invalid_form_error(detail: str) -> Problem:
+    return Problem(HTTPStatus.UNPROCESSABLE_ENTITY, "invalid-form", detail)
+
+
+def _broken_form_error(detail: str) -> Problem:
+    return Problem(HTTPStatus.BAD_REQUEST, "broken-form", f"{detail}.")
