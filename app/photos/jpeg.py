@@ -15,6 +15,11 @@ _NON_RESTART_MARKER = re.compile(rb"\xff[^\x00\xff\xd0-\xd7]")
 _COEFFICIENTS = 64
 
 
+def count_scans(jpeg: bytes) -> int:
+    """Returns an upper bound, because appended data can contain the same marker."""
+    return jpeg.count(bytes((0xFF, SCAN)))
+
+
 def truncate_after_last_scan(jpeg: bytes) -> bytes:
     """Returns a JPEG up to the first marker after its last scan, or all of it if no scan completes the picture.
 

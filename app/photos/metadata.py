@@ -7,13 +7,22 @@ and truncated segments. Viewers display such photos, so the API must accept them
 import re
 import struct
 from collections.abc import Iterator
+from itertools import islice
 
-from app.photos.jpeg import JPEG, SCAN, SEGMENT
+from app.photos.jpeg import JPEG, SCAN
 
 PNG = b"\x89PNG\r\n\x1a\n"
 
-_JPEG_NOTES = frozenset({*range(0xE1, 0xEE), 0xEF, 0xFE})
-"""Application segments and comments. The JFIF (E0) and Adobe (EE) segments are kept: they define the colour encoding.
+_PIECES_MAX = 50_000
+"""Real photos have far fewer segments or chunks."""
+_JPEG_HEAD_BYTES = 1_000_000
+"""The limit of a JPEG's tables and other headers, without its metadata. They normally have less than a kilobyte."""
+
+_JPEG_SEGMENT = re.compile(rb"\xff([\xc0-\xcf\xda-\xfe])(..)", re.DOTALL)
+_JPEG_NOTES = frozenset({0xC8, *range(0xE1, 0xEE), *range(0xEF, 0xFF)})
+"""Application segments, extensions and comments.
+
+The JFIF (E0) and Adobe (EE) segments are kept: they define the colour encoding.
 """
 _JPEG_EXIF = b"Exif\0\0"
 
@@ -26,7 +35,10 @@ _AVIF_EXIF = re.compile(rb"(infe[\2\3].{3}(?:.{4}|.{6}))Exif", re.DOTALL)
 
 
 def split_metadata(photo: bytes) -> tuple[bytes, bytes]:
-    """Returns the file without metadata, and its EXIF data. Other formats than JPEG, PNG and AVIF are unchanged."""
+    """Returns the file without metadata, and its EXIF data. Other formats than JPEG, PNG and AVIF are unchanged.
+
+    Raises ``ValueError`` if the file has so many parts that decoding them would be slow.
+    """
     if photo.startswith(JPEG):
         return _join_segments(_iter_jpeg_segments(photo))
     if photo.startswith(PNG):
@@ -37,45 +49,45 @@ def split_metadata(photo: bytes) -> tuple[bytes, bytes]:
     return photo, b""
 
 
-def _join_segments(pieces: Iterator[tuple[bool, bytes]]) -> tuple[bytes, bytes]:
-    picture = []
-    exif = b""
-    for is_picture, piece in pieces:
-        if is_picture:
-            picture.append(piece)
-        else:
-            exif = exif or piece
-    return b"".join(picture), exif
+def _join_segments(pieces: Iterator[tuple[bytes, bytes]]) -> tuple[bytes, bytes]:
+    """Joins the pieces of the picture, and keeps the first EXIF data."""
+    first_pieces = list(islice(pieces, _PIECES_MAX + 1))
+    if len(first_pieces) > _PIECES_MAX:
+        raise ValueError("the file has too many parts")
+    return b"".join(picture for picture, _ in first_pieces), next((exif for _, exif in first_pieces if exif), b"")
 
 
-def _iter_jpeg_segments(photo: bytes) -> Iterator[tuple[bool, bytes]]:
-    """Yields (is_picture, bytes). Everything from the first scan or the first invalid segment on is picture."""
+def _iter_jpeg_segments(photo: bytes) -> Iterator[tuple[bytes, bytes]]:
+    """Yields each segment's share of the picture and of the EXIF data. Like a decoder, it skips bytes between them."""
     offset = 2
-    yield True, photo[:offset]
-    while segment := SEGMENT.match(photo, offset):
+    head_bytes = 0
+    yield photo[:offset], b""
+    while segment := _JPEG_SEGMENT.search(photo, offset):
         kind = segment[1][0]
-        end = segment.start(2) + int.from_bytes(segment[2], "big")
-        if kind not in _JPEG_NOTES:
-            yield True, photo[segment.start(1) - 1 : end]
-        elif photo.startswith(_JPEG_EXIF, segment.end()):
-            yield False, photo[segment.end() + len(_JPEG_EXIF) : end]
-        offset = end
+        offset = max(segment.end(), segment.start(2) + int.from_bytes(segment[2], "big"))
+        if kind in _JPEG_NOTES:
+            is_exif = photo.startswith(_JPEG_EXIF, segment.end())
+            yield b"", photo[segment.end() + len(_JPEG_EXIF) : offset] if is_exif else b""
+            continue
+        head_bytes += offset - segment.start()
+        if head_bytes > _JPEG_HEAD_BYTES:
+            raise ValueError("the JPEG's headers are too large")
+        yield photo[segment.start() : offset], b""
         if kind == SCAN:
             break
-    yield True, photo[offset:]
+    yield photo[offset:], b""
 
 
-def _iter_png_chunks(photo: bytes) -> Iterator[tuple[bool, bytes]]:
-    """Yields (is_picture, bytes) for the picture's chunks and the EXIF chunk."""
+def _iter_png_chunks(photo: bytes) -> Iterator[tuple[bytes, bytes]]:
+    """Yields each chunk's share of the picture and of the EXIF data."""
     offset = len(PNG)
-    yield True, photo[:offset]
+    yield photo[:offset], b""
     while offset + _PNG_CHUNK.size <= len(photo):
         length, kind = _PNG_CHUNK.unpack_from(photo, offset)
         start = offset
         offset += _PNG_CHUNK.size + length + _PNG_CHECKSUM_BYTES
-        if kind in _PNG_PICTURE:
-            yield True, photo[start:offset]
-        elif kind == b"eXIf":
-            yield False, photo[start + _PNG_CHUNK.size : offset - _PNG_CHECKSUM_BYTES]
+        picture = photo[start:offset] if kind in _PNG_PICTURE else b""
+        exif = photo[start + _PNG_CHUNK.size : offset - _PNG_CHECKSUM_BYTES] if kind == b"eXIf" else b""
+        yield picture, exif
         if kind == b"IEND":
             break

@@ -18,8 +18,9 @@ import pillow_heif
 from PIL import ExifTags, Image, ImageOps, TiffImagePlugin
 
 from app.domain.problem import Problem
+from app.photos._limited_file import LimitedFile
 from app.photos.avif import convert_to_png
-from app.photos.jpeg import JPEG, truncate_after_last_scan
+from app.photos.jpeg import JPEG, count_scans, truncate_after_last_scan
 from app.photos.metadata import split_metadata
 
 LONGEST_SIDE = 1024
@@ -51,6 +52,8 @@ _DEFAULT_BYTES_PER_PIXEL = 10
 """Measured bytes per pixel: the decoder's own memory, plus Pillow's copies at four bytes per pixel."""
 _BYTES_PER_JPEG_SAMPLE = 2
 """A JPEG is decoded at a reduced scale, but a progressive JPEG keeps all its coefficients in memory."""
+_SCANNED_PIXELS_MAX = 2_000_000_000
+"""Each scan of a JPEG visits all pixels, however short it is. Encoders write at most about 20 scans."""
 
 _JPEG_END = b"\xff\xd9"
 _NOISE = random.Random(0).randbytes(4096).replace(b"\xff", b"")
@@ -91,10 +94,11 @@ def _load_pillow_plugins() -> None:
 
 def prepare_photo(file: BinaryIO) -> bytes:
     """Returns an upright JPEG of at most ``LONGEST_SIDE`` pixels, without metadata. Raises ``Problem``."""
-    photo, exif = split_metadata(file.read())
-    if not photo:
+    upload = file.read()
+    if not upload:
         raise _unusable_image_error("empty", "The photo is empty: the file has 0 bytes.")
     try:
+        photo, exif = split_metadata(upload)
         return _encode_jpeg(_apply_orientation(_decode_photo(photo), exif))
     except Problem:
         raise
@@ -102,7 +106,7 @@ def prepare_photo(file: BinaryIO) -> bytes:
         refusal = _too_many_pixels_error("The photo has too many pixels")
     except Exception:
         # Decoders of damaged files raise nearly anything: OSError, SyntaxError, ValueError, struct.error, …
-        if _has_known_format(photo):
+        if _has_known_format(upload):
             refusal = _unusable_image_error("damaged", "The photo is damaged or incomplete.")
         else:
             detail = f"The file is not a photo in a supported format. Send {PHOTO_FORMATS}."
@@ -127,13 +131,18 @@ def _decode_photo(photo: bytes) -> Image.Image:
 
 
 def _decode_whole(photo: bytes) -> Image.Image:
-    with Image.open(BytesIO(photo), formats=_FORMATS) as picture:
+    # Pillow reads the pixels of a compressed BMP byte by byte. Its headers contain no lists.
+    file = BytesIO(photo) if photo.startswith(b"BM") else LimitedFile(photo)
+    with Image.open(file, formats=_FORMATS) as picture:
         memory = picture.width * picture.height * bytes_per_pixel(picture)
         if memory > _MEMORY_MAX:
             max_pixels = _MEMORY_MAX // bytes_per_pixel(picture)
             raise _too_many_pixels_error(
                 f"The photo has {picture.width * picture.height:,} pixels; the {picture.format} limit is {max_pixels:,}"
             )
+        if picture.format == "JPEG" and picture.width * picture.height * count_scans(photo) > _SCANNED_PIXELS_MAX:
+            # The caller tries again without any appended video, whose bytes can look like scans.
+            raise OSError("the JPEG has too many scans")
         if picture.format == "AVIF":
             with _large_photo:  # An AVIF can be larger than it declares.
                 return _shrink_picture(Image.open(BytesIO(convert_to_png(photo, LONGEST_SIDE)), formats=["PNG"]))

@@ -6,6 +6,7 @@ times as much as the most expensive ordinary one.
 
 import argparse
 import sys
+import warnings
 
 from tests.bench.parsers import photos, requests, tokens
 from tests.bench.parsers.measuring import Subject
@@ -31,6 +32,8 @@ def report(name: str, subject: Subject) -> float:
 
 
 def main() -> None:
+    # Pillow warns about each broken EXIF entry.
+    warnings.simplefilter("ignore")
     with run_api() as api:
         subjects = {
             "form": lambda: requests.form_bodies(api),

@@ -1,6 +1,7 @@
 """The shapes of photos. They are decoded in threads, but two of them occupy all decoders of a process."""
 
 import os
+import re
 import struct
 import zlib
 from io import BytesIO
@@ -58,13 +59,17 @@ def jpeg_shapes(small: Image.Image) -> dict[str, bytes]:
     shapes = {f"a JPEG with {name}": jpeg[:20] + fill(data, ROOM) + jpeg[20:] for name, data in insertions.items()}
     for name, data in {"stray bytes": b"\0", "fill bytes": b"\xff", "empty tables": segment(0xC4)}.items():
         shapes[f"a truncated JPEG with {name}"] = jpeg[:20] + fill(data, ROOM) + jpeg[20:-12]
-    for size in (20, 60_000):
+    for size in (20, 1000, 60_000):
         exif = fill(segment(0xE1, b"Exif\0\0" + bytes(size)), ROOM)
         shapes[f"a JPEG with a stray byte and EXIF segments of {size}"] = jpeg[:20] + b"\0" + exif + jpeg[20:]
     progressive = encode(Image.new("L", (8000, 8000)), "JPEG", progressive=True)
-    last_scan = progressive[progressive.rindex(b"\xff\xda") : -2]
-    for count in (50, 90, 250, 2000):
+    head, first_scan, *_, partial_scan, _, last_scan = re.split(rb"(?=\xff\xda)", progressive[:-2])
+    for count in (25, 2000):
         shapes[f"a large JPEG with {count} more scans"] = progressive[:-2] + last_scan * count + progressive[-2:]
+        shapes[f"a truncated JPEG with {count} partial scans"] = head + first_scan + partial_scan * count
+    shapes["a truncated JPEG with empty comments after a scan"] = (
+        head + first_scan + fill(segment(0xFE), ROOM - len(first_scan))
+    )
     return shapes
 
 
@@ -74,8 +79,8 @@ def other_shapes(small: Image.Image) -> dict[str, bytes]:
         f"a PNG with empty {kind.decode()} chunks": png[:33] + fill(chunk(kind), ROOM) + png[33:]
         for kind in (b"IDAT", b"PLTE", b"tEXt")
     }
-    entries = struct.pack("<HHII", 1, 5, 60_000, 8) * 65_535
-    exif = b"II*\0\x08\0\0\0\xff\xff" + entries[:12] * 65_535
+    entries = b"".join(struct.pack("<HHII", tag, 5, 60_000, 8) for tag in range(65_535))
+    exif = b"II*\0\x08\0\0\0\xff\xff" + entries
     shapes["a PNG whose EXIF entries overlap"] = png[:33] + chunk(b"eXIf", exif) + png[33:]
     start = gif.index(b",\0\0\0\0")
     insertions = {
@@ -90,7 +95,12 @@ def other_shapes(small: Image.Image) -> dict[str, bytes]:
     shapes["a WebP with empty chunks"] = b"RIFF" + struct.pack("<I", len(chunks) + 4) + b"WEBP" + chunks
     shapes["a TIFF whose entries overlap"] = exif
     bmp_head = struct.pack("<2sIIIIiiHHIIiiII", b"BM", 0, 0, 62, 40, 6000, 6000, 1, 8, 1, 0, 0, 0, 2, 0) + b"abc\0def\0"
-    for name, data in {"runs of one pixel": b"\1\1", "empty lines": b"\0\0", "empty jumps": b"\0\2\0\0"}.items():
+    for name, data in {
+        "runs of one pixel": b"\1\1",
+        "short lines": b"\1\1\0\0",
+        "empty lines": b"\0\0",
+        "empty jumps": b"\0\2\0\0",
+    }.items():
         shapes[f"a compressed BMP with {name}"] = bmp_head + fill(data, ROOM)
     for format in ("HEIF", "AVIF"):
         shapes[f"a {format} with empty boxes"] = encode(small, format) + fill(b"\0\0\0\x08free", ROOM)
