@@ -33,6 +33,7 @@ _NAMES = ("spec.name", "spec.source", "spec.destination")
 _ROUTES = ("spec.arguments.x-dead-letter-exchange", "spec.definition.dead-letter-exchange")
 _REFUSALS = ("invalid-", "duplicate", "deprecated-feature", "queue-mirroring")
 """No further object can solve these causes."""
+_MISSING_NAMES = (Cause.MISSING_EXCHANGE, Cause.MISSING_QUEUE)
 _LABEL = r"[a-z0-9]([-a-z0-9]*[a-z0-9])?"
 _FORMATS = {
     "name": (re.compile(rf"{_LABEL}(\.{_LABEL})*"), 253, "lowercase letters, digits, '-' and '.'"),
@@ -122,7 +123,8 @@ def check_manifests(results: Results, manifests: Sequence[Manifest], series: Ser
     is_open = any(item.may_have_more for item in manifests if item.fields.get("kind") in OWNERS)
     found = defaultdict(list)
     for problem in (*repeated, *_find_invalid_names(resources), *find_problems(stack, list(topologies.values()))):
-        may_exist = is_open and not problem.doubt and problem.cause in (Cause.MISSING_EXCHANGE, Cause.MISSING_QUEUE)
+        may_be_declared = is_open or problem.subject.origin.manifest.may_have_more
+        may_exist = may_be_declared and not problem.doubt and problem.cause in _MISSING_NAMES
         found[problem.scope].append(replace(problem, doubt=DECLARED_ELSEWHERE) if may_exist else problem)
     problems = [replace(problem, scope=stack) for problem in found[None]]
     for location, topology in topologies.items():
@@ -141,7 +143,9 @@ def _add_problems(results: Results, problems: Problems, manifests: Sequence[Mani
         doubt = problem.doubt or item.doubt
         if not doubt and not problem.cause.id.startswith(_REFUSALS):
             used = (doubts.get(item.get_text(path), "") for path in (*_NAMES, *_ROUTES))
-            doubt = "a resource that was not read solves it" if item.may_have_more else max(used)
+            # A missing name that has no doubt by now is a typo.
+            may_be_solved = item.may_have_more and problem.cause not in _MISSING_NAMES
+            doubt = "a resource that was not read solves it" if may_be_solved else max(used)
         results.problems.append(problem := replace(problem, doubt=doubt))
         if item.source:
             patches = format_names([f"{file}:{line}" for file, line in item.patches])

@@ -84,6 +84,7 @@ TYPO = BINDING.replace("failed", "typo").replace("name: parked", "name: typo")
 ROUTE = join(DEAD, PARKED, BINDING)
 COMMON = {"common.yaml": join(BROKER, DEAD, WORK, PARKED)}
 ORDERS, STREAM = queue("orders"), queue("orders", type="stream")
+MISSPELT = queue("a", arguments={"x-dead-letter-exchange": "daed"})
 BROKEN = kustomize("shop", BROKER, DEAD, WORK, PARKED)
 BASE = kustomize("base", BROKER, DEAD, WORK, PARKED)
 SUBFOLDERS = {f"{name[:-5]}/{name}": content for name, content in MANIFESTS.items()}
@@ -334,10 +335,18 @@ LAYOUTS = {
         lost("app/mq.yaml", "advisory"),
     ),
     "typo beside a broker with a chart": Layout(
-        kustomize("infra", BROKER, ROUTE, WORK, **CHART)
-        | kustomize("app", queue("a", arguments={"x-dead-letter-exchange": "daed"})),
+        kustomize("infra", BROKER, ROUTE, WORK, **CHART) | kustomize("app", MISSPELT),
         missing("app/mq.yaml", name="daed"),
     ),
+    **{
+        f"typo in {title} with a {gap}": Layout(files, missing("app/mq.yaml", name="daed"))
+        for gap, step in GAPS.items()
+        for title, files in {
+            "the overlay of a base": kustomize("base", BROKER, ROUTE, WORK, **step)
+            | kustomize("app", MISSPELT, bases=["../base"]),
+            "a kustomization": kustomize("app", BROKER, ROUTE, WORK, MISSPELT, **step),
+        }.items()
+    },
     "lost message beside a broker with a chart": Layout(
         kustomize("infra", BROKER, **CHART) | kustomize("app", DEAD, WORK, PARKED), lost("app/mq.yaml")
     ),
