@@ -18,8 +18,7 @@ def generate_inputs(roots, is_long):
     for project in reversed(PROJECTS):
         if project == FORMER_QUEUES_EXAMPLE or not (is_long or project == PROD or project.folder != "."):
             continue
-        resources = [item for item in record_current(project, ROOT).resources if item.inputs]
-        stack = {item.urn: item.inputs for item in resources if not item.type.endswith("CustomResourceDefinition")}
+        stack = _list_inputs(record_current(project, ROOT))
         for urn in stack:
             kind, name = urn.split("::", 3)[2].rpartition(":")[2], urn.split("::", 3)[3]
             for action, changes in _list_changes(stack, urn, kind):
@@ -29,6 +28,17 @@ def generate_inputs(roots, is_long):
                 if is_chosen and key not in seen:
                     seen.add(key)
                     yield Input(f"{project}: {kind} {name}, {action}", (stack, changes), factor)
+
+
+def _list_inputs(recording):
+    """Returns the inputs by URN. The mocks' URNs name only the nearest parent, and the engine's name all."""
+
+    def join_types(item):
+        parent = recording.by_urn.get(item.parent)
+        return f"{join_types(parent)}${item.type}" if parent and parent.parent else item.type
+
+    resources = [item for item in recording.resources if item.inputs and "CustomResourceDefinition" not in item.type]
+    return {f"urn:pulumi:stack::project::{join_types(item)}::{item.name}": item.inputs for item in resources}
 
 
 def _list_changes(stack, urn, kind):
