@@ -177,7 +177,7 @@ class TestProject:
             site.edit(PROGRAM, 'Worker(cpu="100m")', workers)
             report = site.shell("eco2 preview --base main --stack prod")
             assert report.startswith("OK")
-            assert len(report.splitlines()) <= 25
+            assert len(report.splitlines()) <= 55
         site.edit(PROGRAM, "flower=", 'egress=[__import__("eco2").Egress.internet(25)], flower=')
         access = section(site.shell("eco2 preview --base main --stack prod"), Section.ACCESS)
         assert re.search(r"worker-mail.* on TCP 25", access)

@@ -187,6 +187,12 @@ def test_risky_edit_is_blocked_or_needs_a_review(preview: Preview, name: str) ->
     assert "hunter2" not in report
 
 
+def test_second_consumer_of_a_queue_needs_a_review(preview: Preview) -> None:
+    report = preview("queues", [add(MAILER.replace('"mails"', '"invoices"'))])
+    assert report.startswith("Review carefully")
+    assert "to read (invoices)" in report
+
+
 def test_earlier_edition_gets_a_review_and_an_advisory(preview: Preview) -> None:
     report = preview("stack", [LOAD_BALANCER, edit("policies/prod.json", '"edition": 6', '"edition": 5')])
     assert report.startswith("Review carefully")

@@ -1,12 +1,16 @@
 """Tells an application's stateless workloads, and the objects that serve them, from brokers, stores and operators."""
 
-from eco2._cli.preview import pods
+import math
+import re
+
+from eco2._cli.preview import monitoring, pods, safeguards
 from eco2._cli.preview.differences import Difference, get_value_at_path, list_leaves
 from eco2._engine.events import Json, Step
 
 _SERVERS = ("apps/DaemonSet", "apps/Deployment", "apps/ReplicaSet", "core/Pod")
 _JOBS = ("batch/CronJob", "batch/Job")
 """These may use a store's image as a client."""
+_BROKER = "rabbitmq.com/RabbitmqCluster"
 _OPERATOR = "eco2:operators:Operator"
 _GATEWAY = "eco2:gateway:Gateway"
 """Its configuration decides which requests reach the services."""
@@ -27,10 +31,14 @@ def _is_part_of_platform(step: Step) -> bool:
 
 def avoids_dedicated_nodes(step: Step, stack: list[Step]) -> bool:
     """Returns whether an application tolerates none of the taints that brokers and stores tolerate."""
-    others = (other for other in stack if other.is_kubernetes and not is_application(other, stack))
     own = _list_tolerated_keys(step)
-    is_intruder = None in own or (bool(own) and any(own & _list_tolerated_keys(other) for other in others))
-    return is_application(step, stack) and not is_intruder
+    if not own:
+        return is_application(step, stack)
+    # Without a broker, the stack does not know the brokers' taints.
+    if None in own or not any(other.kind == _BROKER for other in stack):
+        return False
+    others = (other for other in stack if other.is_kubernetes and not is_application(other, stack))
+    return is_application(step, stack) and not any(own & _list_tolerated_keys(other) for other in others)
 
 
 def _list_tolerated_keys(step: Step) -> set[str | None]:
@@ -40,10 +48,19 @@ def _list_tolerated_keys(step: Step) -> set[str | None]:
 
 
 def configures_applications(step: Step, stack: list[Step]) -> bool:
-    """Returns whether only applications read a ConfigMap or Secret. A new one acts only through its readers."""
-    readers = (other for other in _list_neighbours(step, stack) if _refers_to(other, step))
-    is_for_applications = step.operation == "create" or all(is_application(reader, stack) for reader in readers)
-    return is_for_applications and not _is_part_of_platform(step) and _GATEWAY not in step.parent_types
+    """Returns whether a ConfigMap or Secret is known to be for applications or Grafana.
+
+    One without a reader in the stack may configure anything, such as a chart's pods or a controller.
+    """
+    if _is_part_of_platform(step) or _GATEWAY in step.parent_types:
+        return False
+    readers = [other for other in _list_neighbours(step, stack) if _refers_to(other, step)]
+    if step.operation == "create":
+        if step.is_from_library or (readers and not any(reader.old for reader in readers)):
+            return True
+        if safeguards.changes_setting(Difference("data", None, step.new.get("data"))):
+            return False
+    return _are_applications(readers, stack) if readers else monitoring.is_dashboard(step)
 
 
 def _refers_to(reader: Step, target: Step) -> bool:
@@ -52,15 +69,21 @@ def _refers_to(reader: Step, target: Step) -> bool:
     return any(value.new == target.metadata.get("name") and word in value.path.lower() for value in values)
 
 
-def selects_applications(step: Step, stack: list[Step]) -> bool:
-    """Returns whether a Service or a disruption budget is for applications, both before and after the step."""
-    path = "spec.selector" if step.kind == "core/Service" else "spec.selector.matchLabels"
-    neighbours = _list_neighbours(step, stack)
-    return all(
-        _are_applications([other for other in neighbours if _selects(pods.get_object(inputs, path), other)], stack)
-        for inputs in (step.old, step.new)
-        if inputs
-    )
+def lets_applications_drain(budget: Step, stack: list[Step]) -> bool:
+    """Returns whether a disruption budget is for applications, and still allows the eviction of a pod."""
+    selector = pods.get_object(budget.new, "spec.selector.matchLabels")
+    workloads = [other for other in _list_neighbours(budget, stack) if _selects(selector, other)]
+    replicas = sum(_count_pods(get_value_at_path(other.new, "spec.replicas"), 0) or 1 for other in workloads)
+    most = _count_pods(get_value_at_path(budget.new, "spec.maxUnavailable"), replicas)
+    least = _count_pods(get_value_at_path(budget.new, "spec.minAvailable"), replicas)
+    return _are_applications(workloads, stack) and (bool(most) if least is None else least < replicas)
+
+
+def _count_pods(amount: object, replicas: int) -> int | None:
+    """Reads a number or a percentage, which Kubernetes rounds up."""
+    if not (match := re.fullmatch(r"(\d+)(?:\.0)?(%?)", str(amount))):
+        return None
+    return math.ceil(int(match[1]) * replicas / 100) if match[2] else int(match[1])
 
 
 def _selects(selector: Json, workload: Step) -> bool:

@@ -3,7 +3,7 @@
 import difflib
 import json
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import zip_longest
 from typing import Any
@@ -39,6 +39,10 @@ class Difference:
         return self.path.startswith(("metadata.labels", "labels", "tags"))
 
     @property
+    def is_command(self) -> bool:
+        return "command" in self.parts or "args" in self.parts
+
+    @property
     def parts(self) -> list[str]:
         """The names and indexes in the path."""
         return self.path.replace("[", ".").replace("]", "").split(".")
@@ -52,26 +56,27 @@ class Difference:
         """Returns whether the value is at or below one of the paths."""
         return any(f"{self.path}.".startswith((f"{path}.", f"{path}[")) for path in paths)
 
-    def format_lines(self, secrets: Collection[str] = ()) -> list[str]:
+    def format_lines(self, secrets: Collection[str] = (), *, in_full: bool = False) -> list[str]:
         """Hides the ``secrets`` first, because a truncated value could keep a part of one."""
         old = _redact_value(self.old, secrets)
         new = _redact_value(self.new, secrets)
         if old == new:
             old = new = _HIDDEN
-        return Difference(_shorten_path(self.path), old, new)._format()
+        return Difference(_shorten_path(self.path), old, new)._format(_keep_text if in_full else _truncate_text)
 
-    def _format(self) -> list[str]:
+    def _format(self, shorten: Callable[[str, int], str]) -> list[str]:
         if self.old is None:
-            return [f"{self.path}: added {_truncate_text(format_value(self.new, self.path))}"]
+            return [f"{self.path}: added {shorten(format_value(self.new, self.path), _VALUE_CHARACTERS)}"]
         if self.new is None:
-            return [f"{self.path}: removed {_truncate_text(format_value(self.old, self.path), _REMOVED_CHARACTERS)}"]
+            return [f"{self.path}: removed {shorten(format_value(self.old, self.path), _REMOVED_CHARACTERS)}"]
         if _is_secret(self.old) or _is_secret(self.new):
             return [f"{self.path}: the secret value changes"]
         if is_asset(self.old) and is_asset(self.new):
             return [f"{self.path}: the content changes"]
         if all(isinstance(text, str) and "\n" in text for text in (self.old, self.new)):
             _, _, *lines = difflib.unified_diff(self.old.split("\n"), self.new.split("\n"), n=0, lineterm="")
-            return [f"{self.path}:", *(f"  {line[0]} {_truncate_text(line[1:])}" for line in lines if line[0] != "@")]
+            edits = (f"  {line[0]} {shorten(line[1:], _VALUE_CHARACTERS)}" for line in lines if line[0] != "@")
+            return [f"{self.path}:", *edits]
         if self.is_within("metadata.annotations") and (items := _describe_changed_items(self.old, self.new)):
             return [f"{self.path}: {items}"]
         old = format_value(self.old, self.path)
@@ -79,7 +84,7 @@ class Difference:
         if max(len(old), len(new)) > _VALUE_CHARACTERS:
             old, new = _omit_common_start(old, new)
             old, new = (text[::-1] for text in _omit_common_start(old[::-1], new[::-1]))
-        return [f"{self.path}: {_truncate_text(old)} -> {_truncate_text(new)}"]
+        return [f"{self.path}: {shorten(old, _VALUE_CHARACTERS)} -> {shorten(new, _VALUE_CHARACTERS)}"]
 
 
 def diff_step(step: Step) -> list[Difference]:
@@ -264,6 +269,10 @@ def _omit_common_start(old: str, new: str) -> tuple[str, str]:
     common = next((index for index, (left, right) in enumerate(zip_longest(old, new)) if left != right), 0)
     start = common - _CONTEXT_CHARACTERS
     return (f"...{old[start:]}", f"...{new[start:]}") if start > 0 else (old, new)
+
+
+def _keep_text(text: str, length: int) -> str:
+    return text
 
 
 def _truncate_text(text: str, length: int = _VALUE_CHARACTERS) -> str:

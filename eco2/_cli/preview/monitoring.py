@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
+from eco2._cli.preview import pods
 from eco2._cli.preview.differences import Difference, get_item_name
 from eco2._cli.preview.report import Report
 from eco2._engine.events import Json, Step
@@ -13,13 +14,20 @@ from eco2._engine.events import Json, Step
 RULES_KIND = "monitoring.coreos.com/PrometheusRule"
 _RULE_FIELD = re.compile(r"spec\.groups\[.+?\]\.rules\[(?P<rule>.+?)\]\.(?P<path>(?P<field>\w+).*)")
 _LONG_FIELDS = {"expr": "expression", "annotations": "annotations"}
-_DASHBOARD_QUERY = re.compile(r"data\.(?P<file>.+?)\.panels\[.+\]\.expr")
+_DASHBOARD_PANEL = re.compile(r"data\.(?P<file>.+?)\.panels\b.*")
 
 
-def describe_dashboard_query(change: Difference) -> str:
-    """Returns "" unless the change is to a query of a Grafana dashboard in a ConfigMap."""
-    match = _DASHBOARD_QUERY.fullmatch(change.path)
-    return f"changes queries of the dashboard {match['file']}" if match else ""
+def is_dashboard(step: Step) -> bool:
+    """Returns whether a ConfigMap has the label by which Grafana finds it, both before and after the step."""
+    labels = (pods.get_object(inputs, "metadata.labels") for inputs in (step.old, step.new) if inputs)
+    return step.kind == "core/ConfigMap" and all("grafana_dashboard" in found for found in labels)
+
+
+def describe_dashboard_panel(change: Difference) -> str:
+    """Returns "" unless the change is to a panel of a Grafana dashboard in a ConfigMap."""
+    match = _DASHBOARD_PANEL.fullmatch(change.path)
+    part = "queries" if change.path.endswith(".expr") else "panels"
+    return f"changes {part} of the dashboard {match['file']}" if match else ""
 
 
 def format_rule_changes(report: Report, step: Step, changes: list[Difference]) -> list[str]:

@@ -6,7 +6,7 @@ from typing import Any
 
 from eco2._base.errors import CliError
 from eco2._cli.preview.differences import diff_values, format_value
-from eco2._cli.preview.report import Report, Section
+from eco2._cli.preview.report import Report, Section, summarize_files
 from eco2._cli.preview.sides import has_changed
 from eco2._project.policy_packs import find_packs, read_configuration
 from eco2._project.stack_file import list_stacks
@@ -36,8 +36,8 @@ def add_changes(report: Report, base: Path, project: Path, stack: str) -> None:
         files = sorted(
             file for file in _list_code(base, pack) | _list_code(project, pack) if file.name not in settings_files
         )
-        if changed := [str(file) for file in files if has_changed(base / file, project / file)]:
-            report.add(Section.SAFEGUARDS, f"change the code of the policy pack {pack}", changed)
+        if changed := [file for file in files if has_changed(base / file, project / file)]:
+            report.add(Section.SAFEGUARDS, f"change the code of the policy pack {pack}", summarize_files(changed))
 
 
 def _list_code(project: Path, pack: Path) -> set[Path]:

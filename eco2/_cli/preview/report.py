@@ -1,16 +1,16 @@
 """The report of a preview: a verdict, the changed settings, and then the changes with the riskiest first."""
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
+from pathlib import Path
 
 from eco2._cli.preview.differences import Difference
 from eco2._cli.preview.injected.eco2_offline.protocol import PLACEHOLDER
 from eco2._cli.preview.redaction import find_secrets, redact
 
-_ROUTINE_LINES = 10
-_REVIEWED_LINES = 40
+_LISTED_FILES = 3
 _DISTINCT_EDIT = re.compile(r': ("[^"]{8,}" -> "[^"]{8,}")$')
 """Matches an edit whose values identify it, wherever it occurs."""
 
@@ -37,7 +37,6 @@ class Section(Enum):
 
 _ROUTINE = {Section.SETTINGS, Section.RESTARTS, Section.OTHER, Section.ADVISORIES}
 _UNGROUPED = {Section.SETTINGS, Section.ERRORS, Section.REFUSED, Section.DATA_LOSS, Section.WARNINGS}
-_UNABRIDGED = {Section.ERRORS, Section.WARNINGS, Section.ACCESS}
 
 
 @dataclass
@@ -63,8 +62,8 @@ class Report:
         """Hides the plain-text secrets in these values, wherever they appear in the report."""
         self._secrets |= find_secrets(values)
 
-    def format_changes(self, changes: Iterable[Difference]) -> list[str]:
-        return [line for change in changes for line in change.format_lines(self._secrets)]
+    def format_changes(self, changes: Iterable[Difference], *, in_full: bool = False) -> list[str]:
+        return [line for change in changes for line in change.format_lines(self._secrets, in_full=in_full)]
 
     @property
     def is_blocked(self) -> bool:
@@ -93,14 +92,10 @@ class Report:
             entries = dict(sorted(self.entries[section].items()))
             if section in (Section.RESTARTS, Section.OTHER):
                 entries = _omit_shown_edits(entries, shown_edits)
-            limit = _ROUTINE_LINES if section in _ROUTINE else _REVIEWED_LINES
             for title, details in entries.items() if section in _UNGROUPED else _group_entries(entries):
-                shown = details if section in _UNABRIDGED else details[:limit]
-                shown_edits.update(match[1] for line in (title, *shown) if (match := _DISTINCT_EDIT.search(line)))
+                shown_edits.update(match[1] for line in (title, *details) if (match := _DISTINCT_EDIT.search(line)))
                 yield f"  {title}"
-                yield from (f"    {line}" for line in shown if line)
-                if omitted := len(details) - len(shown):
-                    yield f"    ... and {omitted} more"
+                yield from (f"    {line}" for line in details if line)
         if self.entries:
             yield ""
             if self._needs_acknowledgement:
@@ -115,6 +110,13 @@ class Report:
         verdict = "Blocked" if self.is_blocked else "OK" if self.entries.keys() <= _ROUTINE else "Review carefully"
         counts = (f"{len(self.entries[section])} {section.value[1]}" for section in Section if section in self.entries)
         return f"{verdict}: {self.subject}. Changes: {', '.join(counts)}."
+
+
+def summarize_files(files: Sequence[Path]) -> list[str]:
+    """Names a few files, or counts many. The pull request's diff already shows them."""
+    if len(files) <= _LISTED_FILES:
+        return list(map(str, files))
+    return [f"{len(files)} files in {', '.join(sorted({str(file.parent) for file in files}))}"]
 
 
 def _escape(line: str) -> str:

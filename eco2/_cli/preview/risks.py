@@ -18,6 +18,7 @@ from eco2._cli.preview import (
     restarts,
     routine,
     safeguards,
+    summaries,
     workers,
 )
 from eco2._cli.preview.broker_objects import find_needed_removals
@@ -30,6 +31,7 @@ from eco2._engine.markers import SECRET, UNKNOWN
 from infra.library._data import holds_data
 
 _JOB = "batch/Job"
+_DEFINITION = "apiextensions.k8s.io/CustomResourceDefinition"
 _PROVIDER = "pulumi:providers:"
 _POD = "spec.template.spec."
 _DIGEST = re.compile(r"[0-9a-f]{12,64}")
@@ -86,18 +88,22 @@ def _add_step(report: Report, step: Step, stack: list[Step], *, is_stand_in: boo
         return
     changes = differences.diff_step(step) if step.old and step.new else []
     grants = access.find_added_access(report, step, stack)
-    if unusual := workers.omit_usual_access(report, step, stack, grants):
-        report.add(Section.ACCESS, title, unusual)
+    unusual = workers.omit_usual_access(report, step, stack, grants)
+    usual = workers.join_grants([line for line in grants if line not in unusual])
+    if unusual:
+        report.add(Section.ACCESS, title, unusual + summaries.describe_programs(report, step))
+    if usual and (unusual or changes):
+        report.add(Section.OTHER, title, usual)
     if step.operation in ("delete", "replace") and step.kind != _JOB:
-        _add_removal(report, step, title, _format_changes(report, step, changes))
+        details = _format_changes(report, step, changes) if step.new else summaries.describe_deletion(report, step)
+        _add_removal(report, step, title, details)
     elif changes:
         if grants and not workers.removes_access(report, step, stack):
             changes = [change for change in changes if not access.is_listed_as_grant(change)]
-        if not (changes or unusual):
-            report.add(Section.OTHER, title)
+            report.add(Section.ACCESS if unusual else Section.OTHER, title, workers.list_removed_access(report, step))
         _add_updated_values(report, step, title, changes, stack, is_stand_in=is_stand_in)
     elif not unusual:
-        _add_whole_resource(report, step, title, stack, has_usual_access=bool(grants))
+        _add_whole_resource(report, step, title, stack, usual)
 
 
 def _add_updated_values(
@@ -114,16 +120,18 @@ def _add_updated_values(
             report.add(section, full_title, ["restarts its pods"])
 
 
-def _add_whole_resource(report: Report, step: Step, title: str, stack: list[Step], *, has_usual_access: bool) -> None:
+def _add_whole_resource(report: Report, step: Step, title: str, stack: list[Step], usual_access: list[str]) -> None:
     """Adds a new or imported resource, a Job that reruns or ends, or an update whose differences are hidden."""
     if step.kind == _JOB and step.operation != "create":
         is_routine = applications.is_application(step, stack)
     else:
-        is_routine = has_usual_access or routine.is_routine_creation(step, stack)
+        is_routine = bool(usual_access) or routine.is_routine_creation(step, stack)
+    programs = summaries.describe_programs(report, step)
     if is_routine and not (step.kind == NETWORK_POLICY and workers.removes_access(report, step, stack)):
-        report.add(Section.OTHER, title)
+        report.add(Section.OTHER, title, programs + (usual_access or summaries.describe_routine_creation(report, step)))
     else:
-        report.add(Section.NOT_ROUTINE, title, [] if step.old else report.format_changes(list_added_values(step)))
+        values = [] if step.old else report.format_changes(list_added_values(step))
+        report.add(Section.NOT_ROUTINE, title, programs + usual_access + values)
 
 
 def _find_risk(step: Step, change: Difference, *, is_stand_in: bool) -> tuple[Section, str] | None:
@@ -175,8 +183,12 @@ def _format_changes(report: Report, step: Step, changes: list[Difference]) -> li
     for change in changes:
         if change.path.startswith("spec.template.metadata.annotations") and _DIGEST.fullmatch(str(change.new)):
             lines.append("uses a changed Secret or ConfigMap")
-        elif dashboard := monitoring.describe_dashboard_query(change):
+        elif dashboard := monitoring.describe_dashboard_panel(change):
             lines.append(dashboard)
+        elif step.kind == _DEFINITION and "schema" in change.parts:
+            lines.append("changes its schema")
         elif (step.kind, change.path) != (_JOB, "metadata.name"):
-            lines += report.format_changes([replace(change, path=change.path.removeprefix(_POD).removeprefix(main))])
+            shortened = replace(change, path=change.path.removeprefix(_POD).removeprefix(main))
+            in_full = change.is_command or (change.old is None and step.kind != _DEFINITION)
+            lines += report.format_changes([shortened], in_full=in_full)
     return lines

@@ -15,6 +15,9 @@ _WORKLOADS = "apps/* batch/* core/Pod"
 _QUEUE = "rabbitmq.com/Queue"
 _EXCHANGE = "rabbitmq.com/Exchange"
 _POD_PATH = re.compile(r"^spec\.(jobTemplate\.spec\.)?template\.spec\.")
+_SERVED_PORTS = Names(ports="pod.containers*.ports*")
+"""A Service may send its traffic to these."""
+_ONE_NAME = re.compile(r"\^(\w|-|\\\W)+\$")
 
 
 def _always(step: Step, stack: list[Step]) -> bool:
@@ -24,9 +27,20 @@ def _always(step: Step, stack: list[Step]) -> bool:
 def _binds_new_queue_or_exchange(binding: Step, stack: list[Step]) -> bool:
     """A key that is a new queue's name only routes messages that did not exist before."""
     destination = _EXCHANGE if get_value_at_path(binding.new, "spec.destinationType") == "exchange" else _QUEUE
+    ends = [("source", _EXCHANGE), ("destination", destination)]
     return any(
         (get_value_at_path(binding.new, f"spec.{field}"), True) in _list_destinations(binding, stack, kind)
-        for field, kind in (("source", _EXCHANGE), ("destination", destination), ("routingKey", _QUEUE))
+        for field, kind in ([*ends, ("routingKey", _QUEUE)] if _routes_by_key(binding, stack) else ends)
+    )
+
+
+def _routes_by_key(binding: Step, stack: list[Step]) -> bool:
+    source = [get_value_at_path(binding.new, f"spec.{field}") for field in ("vhost", "source")]
+    return any(
+        get_value_at_path(other.new, "spec.type") in (None, "direct", "topic")
+        for other in stack
+        if other.kind == _EXCHANGE
+        and [get_value_at_path(other.new, f"spec.{field}") for field in ("vhost", "name")] == source
     )
 
 
@@ -36,6 +50,9 @@ def _matches_only_new_objects(policy: Step, stack: list[Step]) -> bool:
     try:
         pattern = re.compile(str(get_value_at_path(policy.new, "spec.pattern")))
     except re.error:
+        return False
+    # A wider pattern may also match the queues of clients or of other stacks.
+    if not (policy.is_from_library or _ONE_NAME.fullmatch(pattern.pattern)):
         return False
     destinations = _list_destinations(policy, stack, *kinds)
     return {is_new for name, is_new in destinations if search(pattern, name) is not False} == {True}
@@ -78,8 +95,7 @@ _ROUTINE = (
     _Row("batch/*", "metadata.name spec.schedule spec.timeZone spec.concurrencyPolicy", is_application),
     _Row("batch/*", "spec.*Limit spec.*Seconds* spec.*parallelism spec.*completions pod.restartPolicy", is_application),
     _Row("core/ConfigMap core/Secret", "new data* stringData* binaryData*", applications.configures_applications),
-    _Row("core/Service", "spec.ports* spec.selector* spec.sessionAffinity*", applications.selects_applications),
-    _Row("policy/PodDisruptionBudget", "new spec.*", applications.selects_applications),
+    _Row("policy/PodDisruptionBudget", "new spec.m*vailable", applications.lets_applications_drain),
     _Row("autoscaling/* keda.sh/ScaledObject", "new spec.*", applications.scales_application),
     _Row("docker-build:index:Image docker:index/image:Image", "*"),
     _Row("aws:lambda/function:Function", "code sourceCodeHash s3Key imageUri environment* memorySize timeout"),
@@ -105,6 +121,8 @@ def is_routine_creation(step: Step, stack: list[Step]) -> bool:
 
 
 def is_routine_update(step: Step, change: Difference, stack: list[Step]) -> bool:
+    if any(leaf.old is not None and _POD_PATH.sub("pod.", leaf.path) in _SERVED_PORTS for leaf in list_leaves(change)):
+        return False
     return _is_listed(step, stack, change.path) or all(
         _is_listed(step, stack, leaf.path) or labels.is_descriptive(step, leaf, stack) for leaf in list_leaves(change)
     )

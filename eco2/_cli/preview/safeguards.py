@@ -1,6 +1,7 @@
 """Recognises changes of backups, retention, encryption and authentication by their names."""
 
 import re
+from collections.abc import Iterator
 
 from eco2._cli.preview import monitoring
 from eco2._cli.preview.differences import Difference
@@ -31,6 +32,8 @@ _MESSAGE_LIMITS = ("ttl", "expires", "max-length", "overflow", "dead-letter", "d
 """The parts of RabbitMQ's policy keys and queue arguments that decide when a message is dropped."""
 _WORD = re.compile(r"[A-Z]?[a-z]+\d*|[A-Z]+(?![a-z])")
 """Matches a word in camelCase, snake_case or UPPER_CASE."""
+_OPTION = re.compile(r"(?<![\w-])(--[\w.-]+|[\w.]+(?==))([= ]?[\w.:/]*)")
+"""Matches the name and the value of an option or a variable in a command."""
 _DURATION = re.compile(r"(\d+)(?:\.0)?([a-z]?)")
 _DESCRIPTIONS = ("apiextensions.k8s.io/CustomResourceDefinition", "rbac.authorization.k8s.io/")
 """These kinds only mention safeguards."""
@@ -48,11 +51,23 @@ def is_safeguard_kind(step: Step) -> bool:
 
 
 def changes_setting(change: Difference) -> bool:
-    # A removed object is a safeguard if its name or one of its fields is.
-    old = change.old if isinstance(change.old, dict) else {}
-    removed = [old.get("name", ""), *old]
-    is_named = any(is_safeguard(f"{change.path}.{name}") for name in removed)
-    return (is_named or _removes_safeguard_line(change)) and not _lengthens_retention(change)
+    names = ["", *_list_names(change.old), *_list_names(change.new)]
+    is_named = any(is_safeguard(f"{change.path}.{name}") for name in names)
+    is_in_text = _changes_safeguard_line(change) or _changes_safeguard_option(change)
+    return (is_named or is_in_text) and not _lengthens_retention(change)
+
+
+def _list_names(value: object) -> Iterator[str]:
+    """Yields the paths within an added or removed value. A variable's path ends with its name."""
+    if isinstance(value, dict):
+        yield str(value.get("name", ""))
+        for key, item in value.items():
+            yield key
+            # The name in a reference belongs to another object.
+            yield from (f"{key}.{name}" for name in _list_names(item) if not key.endswith("Ref"))
+    elif isinstance(value, list):
+        for item in value:
+            yield from _list_names(item)
 
 
 def changes_resource(step: Step, change: Difference) -> bool:
@@ -71,12 +86,18 @@ def _changes_message_limit(step: Step, change: Difference) -> bool:
     return any(limit in f"{change.path} {change.old} {change.new}" for limit in _MESSAGE_LIMITS)
 
 
-def _removes_safeguard_line(change: Difference) -> bool:
-    """Finds a changed safeguard in a configuration file."""
-    if not (isinstance(change.old, str) and "\n" in change.old):
+def _changes_safeguard_line(change: Difference) -> bool:
+    """Finds a safeguard in a configuration file. In an added line, only the key counts, and not a URL as its value."""
+    old, new = (set(text.splitlines() if isinstance(text, str) else ()) for text in (change.old, change.new))
+    if not any(isinstance(text, str) and "\n" in text for text in (change.old, change.new)):
         return False
-    removed = set(change.old.splitlines()) - set(str(change.new).splitlines())
-    return any(is_safeguard(line) for line in removed if not line.lstrip().startswith("#"))
+    lines = [*(old - new), *(re.split("[=:]", line)[0] for line in new - old)]
+    return any(is_safeguard(line) for line in lines if not line.lstrip().startswith("#"))
+
+
+def _changes_safeguard_option(change: Difference) -> bool:
+    old, new = (set(_OPTION.findall(str(value))) for value in (change.old, change.new))
+    return change.is_command and any(is_safeguard(name) for name, _ in old ^ new)
 
 
 def _lengthens_retention(change: Difference) -> bool:

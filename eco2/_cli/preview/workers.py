@@ -1,7 +1,7 @@
 """Recognises the access that Eco²'s components give to every worker, so that a new worker or queue needs no review.
 
 Access is usual if it is to a new queue or exchange, or if a new workload gets what another in its namespace has.
-The workers of a ``CeleryApp`` may also take over each other's queues.
+Only the workers of a ``CeleryApp`` may read an existing queue, because another reader takes a share of its messages.
 """
 
 import re
@@ -10,12 +10,14 @@ from dataclasses import replace
 
 from eco2._cli.preview import access, applications
 from eco2._cli.preview.differences import get_value_at_path
+from eco2._cli.preview.grants import NETWORK_POLICY
 from eco2._cli.preview.report import Report
 from eco2._engine.events import Step
 
 CELERY_APP = "eco2:celery:CeleryApp"
 _DESTINATIONS = ("rabbitmq.com/Queue", "rabbitmq.com/Exchange")
 _REVERSED = {"create": "delete", "delete": "create"}
+_BROKER_GRANT = re.compile(r"(?P<action>allows .+? in the vhost .+? to (?P<verb>configure|write|read)) (?P<target>.+)")
 
 
 def omit_usual_access(report: Report, step: Step, stack: list[Step], lines: list[str]) -> list[str]:
@@ -26,15 +28,33 @@ def omit_usual_access(report: Report, step: Step, stack: list[Step], lines: list
     destinations = [
         other for other in stack if other.kind in _DESTINATIONS and get_value_at_path(other.new, "spec.vhost") == vhost
     ]
-    added = tuple(_format_destination(other) for other in destinations if other.operation == "create")
+    # A permission names a queue and an exchange alike.
+    taken = {_format_destination(other) for other in destinations if other.operation != "create"}
+    added = tuple(set(map(_format_destination, destinations)) - taken)
     shared = [_format_destination(other) for other in destinations if _is_queue_of_app(other)]
     existing = {_generalize(line, shared) for line in _list_existing_access(report, step, stack)}
     peers = list(_pair_new_workloads(stack))
-    return [
-        line
-        for line in lines
-        if not line.endswith(added) and existing.isdisjoint(_list_equivalents(_generalize(line, shared), peers))
-    ]
+
+    def is_like_existing(line: str) -> bool:
+        equivalents = _list_equivalents(_generalize(_add_subject(step, line), shared), peers)
+        return _may_follow_peer(step, line) and not existing.isdisjoint(equivalents)
+
+    return [line for line in lines if not line.endswith(added) and not is_like_existing(line)]
+
+
+def list_removed_access(report: Report, step: Step) -> list[str]:
+    return [f"no longer {line}" for line in join_grants(access.find_added_access(report, _reverse(step), []))]
+
+
+def join_grants(lines: list[str]) -> list[str]:
+    """Joins the lines that allow one user the same action, because a Celery worker has dozens."""
+    targets: dict[str, list[str]] = {}
+    for line in lines:
+        if grant := _BROKER_GRANT.fullmatch(line):
+            targets.setdefault(grant["action"], []).append(grant["target"])
+        else:
+            targets[line] = []
+    return [f"{action} {', '.join(names)}".rstrip() for action, names in targets.items()]
 
 
 def removes_access(report: Report, step: Step, stack: list[Step]) -> bool:
@@ -48,10 +68,21 @@ def _reverse(step: Step) -> Step:
     return replace(step, operation=_REVERSED.get(step.operation, step.operation), old=step.new, new=step.old)
 
 
+def _may_follow_peer(step: Step, line: str) -> bool:
+    grant = _BROKER_GRANT.fullmatch(line)
+    return not grant or grant["verb"] == "write" or CELERY_APP in step.parent_types
+
+
+def _add_subject(step: Step, line: str) -> str:
+    """A NetworkPolicy's line names its pods. Another resource gains access even if its neighbour has the same."""
+    return line if step.kind == NETWORK_POLICY else f"{step.title}: {line}"
+
+
 def _list_existing_access(report: Report, step: Step, stack: list[Step]) -> Iterator[str]:
     for other in stack:
         if other.old and (other.kind, other.metadata.get("namespace")) == (step.kind, step.metadata.get("namespace")):
-            yield from access.find_added_access(report, replace(other, operation="create", old={}, new=other.old), [])
+            creation = replace(other, operation="create", old={}, new=other.old)
+            yield from (_add_subject(other, line) for line in access.find_added_access(report, creation, []))
 
 
 def _pair_new_workloads(stack: list[Step]) -> Iterator[tuple[str, str]]:

@@ -8,7 +8,7 @@ from pathlib import Path
 import yaml
 
 from eco2._cli.preview.differences import diff_values
-from eco2._cli.preview.report import Report, Section
+from eco2._cli.preview.report import Report, Section, summarize_files
 from eco2._cli.preview.sides import has_changed
 
 _FILES = (".github/workflows/*.y*ml", ".github/actions/**/*.y*ml")
@@ -30,8 +30,8 @@ def add_changes(report: Report, base: Path, head: Path) -> None:
     for owners in _OWNERS:
         if (base / owners).is_file() and has_changed(base / owners, head / owners):
             report.add(Section.SAFEGUARDS, f"change the required reviewers in {owners}")
-    if changed := [str(name) for name in _list_report_code(head) if has_changed(base / name, head / name)]:
-        report.add(Section.SAFEGUARDS, "change the code of this report", changed)
+    if changed := [name for name in _list_report_code(head) if has_changed(base / name, head / name)]:
+        report.add(Section.SAFEGUARDS, "change the code of this report", summarize_files(changed))
 
 
 def _list_workflows(root: Path) -> set[Path]:

@@ -9,7 +9,7 @@ from eco2._cli.preview.report import Section
 from eco2._engine.events import Step
 from eco2._engine.markers import SECRET, SPECIAL
 from infra.library.rabbitmq.definitions import any_of
-from tests.unit.cli.preview.steps import nest, report_of, step
+from tests.unit.cli.preview.steps import nest, pod, report_of, step
 
 DEPLOYMENT = "apps/v1:Deployment"
 STATEFUL_SET = "apps/v1:StatefulSet"
@@ -28,8 +28,8 @@ def is_ok(*steps: Step) -> bool:
     return report_of(*steps).text().startswith("OK")
 
 
-def workload(app: str = "web", image: str = "shop:1", **pod: Any) -> dict[str, Any]:
-    spec = {"containers": [{"name": "main", "image": image}], **pod}
+def workload(app: str = "web", image: str = "shop:1", **fields: Any) -> dict[str, Any]:
+    spec = {"containers": [{"name": "main", "image": image}], **fields}
     return {"spec": {"template": {"metadata": {"labels": {"app": app}}, "spec": spec}}}
 
 
@@ -82,6 +82,9 @@ NAMESPACE = same("core/v1:Namespace", {}, "shop")
         ("monitoring.coreos.com/v1:PrometheusRule", "spec.groups", [{"name": "a"}], [{"name": "a", "limit": 1}], False),
         ("monitoring.coreos.com/v1:ServiceMonitor", "spec.selector.matchLabels.app", "a", "b", False),
         (SERVICE, "spec.type", "LoadBalancer", "ClusterIP", False),
+        (DEPLOYMENT, f"{POD}.containers", [{"name": "a"}], [{"name": "a", "ports": [{"containerPort": 1}]}], True),
+        (DEPLOYMENT, f"{POD}.containers", *([{"ports": [{"containerPort": port}]}] for port in (1, 2)), False),
+        (DEPLOYMENT, f"{POD}.containers", [{"name": "a", "ports": [{"containerPort": 1}]}], [], False),
         ("acme.example/v1:Widget", "spec.replicas", 2, 3, False),
         ("aws:eks/nodeGroup:NodeGroup", "labels.domain", "data", "other", False),
     ],
@@ -114,6 +117,7 @@ def test_application_may_not_join_the_brokers_on_their_nodes(taint: str, expecte
     new = workload(tolerations=[{"key": taint}])
     assert is_ok(broker, step("create", DEPLOYMENT, new=new)) == expected
     assert is_ok(broker, step("update", DEPLOYMENT, workload(), new)) == expected
+    assert not is_ok(step("update", DEPLOYMENT, workload(), new))
 
 
 def test_configuration_of_the_gateway_is_not_routine() -> None:
@@ -132,7 +136,6 @@ def test_operator_is_no_application() -> None:
     [
         (DEPLOYMENT, workload(securityContext={"runAsNonRoot": True}), True),
         (SERVICE, {"spec": {"ports": [{"port": 80}]}}, True),
-        ("core/v1:ConfigMap", {"data": {"AUTH_URL": "https://login.example"}}, True),
         (QUEUE, {"spec": {"name": "mail"}}, True),
         (DEPLOYMENT, workload(hostNetwork=True), False),
         (DEPLOYMENT, workload(volumes=[{"hostPath": {"path": "/"}}]), False),
@@ -146,8 +149,8 @@ def test_creation_is_ok_only_if_listed(kind: str, inputs: Any, expected: bool) -
     assert is_ok(step("create", kind, new=inputs)) == expected
 
 
-@pytest.mark.parametrize(("owner", "expected"), [("web", True), ("cache", False)])
-def test_configuration_is_routine_unless_a_store_reads_it(owner: str, expected: bool) -> None:
+@pytest.mark.parametrize(("owner", "expected"), [("web", True), ("cache", False), ("unread", False)])
+def test_configuration_is_routine_only_if_applications_read_it(owner: str, expected: bool) -> None:
     edit = step("update", "core/v1:ConfigMap", {"data": {"a": "1"}}, {"data": {"a": "2"}}, owner)
     assert is_ok(WEB, CACHE, edit) == expected
 
@@ -169,12 +172,19 @@ def test_pod_label_is_routine_unless_a_selector_reads_it(label: str, expected: b
 
 
 @pytest.mark.parametrize(
-    ("destination", "key", "expected"), [("new", "#", True), ("old", "new", True), ("old", "#", False)]
+    ("source", "destination", "key", "expected"),
+    [
+        ("topic", "new", "#", True),
+        ("topic", "old", "new", True),
+        ("topic", "old", "#", False),
+        ("fanout", "old", "new", False),
+    ],
 )
-def test_binding_is_routine_only_with_a_new_queue(destination: str, key: str, expected: bool) -> None:
+def test_binding_is_routine_only_with_a_new_queue(source: str, destination: str, key: str, expected: bool) -> None:
+    exchange = same("rabbitmq.com/v1beta1:Exchange", {"spec": {"name": "events", "type": source}}, "events")
     spec = {"source": "events", "destination": destination, "routingKey": key}
     queues = same(QUEUE, nest("spec.name", "old"), "old"), step("create", QUEUE, new=nest("spec.name", "new"))
-    assert is_ok(*queues, step("create", "rabbitmq.com/v1beta1:Binding", new={"spec": spec})) == expected
+    assert is_ok(exchange, *queues, step("create", "rabbitmq.com/v1beta1:Binding", new={"spec": spec})) == expected
 
 
 def test_default_deny_is_routine_only_in_a_new_namespace() -> None:
@@ -195,7 +205,9 @@ def reading(user: str, old: list[str] | None, new: list[str] | str) -> Step:
 @pytest.mark.parametrize(
     ("parent", "permission", "expected"),
     [
-        ("eco2:users:User", reading("mailer", None, ["mail-v2.eu", "orders"]), True),
+        ("eco2:users:User", reading("mailer", None, ["mail-v2.eu"]), True),
+        ("eco2:users:User", reading("mailer", None, ["mail-v2.eu", "orders"]), False),
+        (CELERY_APP, reading("mailer", None, ["mail-v2.eu", "orders"]), True),
         ("eco2:users:User", reading("mailer", None, ["payments"]), False),
         ("eco2:users:User", reading("mailer", None, ".*"), False),
         ("eco2:users:User", reading("stranger", None, ["orders"]), False),
@@ -219,3 +231,80 @@ def test_only_the_usual_permissions_of_a_new_queue_or_worker_are_ok(
         permission,
     )
     assert is_ok(*steps) == expected
+
+
+def test_neighbour_with_the_same_rules_does_not_excuse_a_role() -> None:
+    kind, rules = "rbac.authorization.k8s.io/v1:Role", {"rules": [{"resources": ["secrets"], "verbs": ["get"]}]}
+    assert not is_ok(*below(CELERY_APP, same(kind, rules, "operator"), step("update", kind, {"rules": []}, rules)))
+
+
+def test_new_exchange_does_not_open_the_queue_of_its_name() -> None:
+    name = nest("spec.name", "orders")
+    exchange = step("create", "rabbitmq.com/v1beta1:Exchange", new=name)
+    assert not is_ok(*below("eco2:users:User", same(QUEUE, name, "orders"), exchange, reading("a", None, ["orders"])))
+
+
+@pytest.mark.parametrize(("pattern", "expected"), [(r"^mail\.eu$", True), ("^mail", False)])
+def test_own_policy_is_routine_only_if_it_names_a_new_queue(pattern: str, expected: bool) -> None:
+    queue = step("create", QUEUE, new=nest("spec.name", "mail.eu"))
+    assert is_ok(queue, step("create", "rabbitmq.com/v1beta1:Policy", new=nest("spec.pattern", pattern))) == expected
+
+
+@pytest.mark.parametrize(
+    ("reader", "key", "expected"),
+    [("create", "AUTH_URL", True), ("same", "COLOR", True), ("same", "AUTH_URL", False), (None, "COLOR", False)],
+)
+def test_new_configuration_needs_a_known_reader(reader: str | None, key: str, expected: bool) -> None:
+    readers = {"same": [WEB], "create": [replace(WEB, operation="create", old={})], None: []}[reader]
+    assert is_ok(*readers, step("create", "core/v1:ConfigMap", new={"data": {key: "a"}}, name="web")) == expected
+
+
+def test_dashboard_is_routine_without_a_reader() -> None:
+    label = nest("metadata.labels", {"grafana_dashboard": "1"})
+    assert is_ok(step("update", "core/v1:ConfigMap", *(label | {"data": {"a.json": text}} for text in "ab")))
+
+
+def test_ports_of_a_service_are_not_routine() -> None:
+    old, new = ({"spec": {"selector": {"app": "web"}, "ports": [{"targetPort": port}]}} for port in (80, 81))
+    assert not is_ok(WEB, step("update", SERVICE, old, new))
+
+
+@pytest.mark.parametrize(
+    ("limit", "expected"),
+    [
+        ({"maxUnavailable": "10%"}, True),
+        ({"minAvailable": 2}, True),
+        ({"maxUnavailable": 0}, False),
+        ({"maxUnavailable": "0%"}, False),
+        ({"minAvailable": 3}, False),
+        ({"minAvailable": "90%"}, False),
+    ],
+)
+def test_budget_is_routine_only_if_it_allows_an_eviction(limit: dict[str, Any], expected: bool) -> None:
+    web = same(DEPLOYMENT, {"spec": workload()["spec"] | {"replicas": 3}}, "web")
+    old, new = ({"spec": nest("selector.matchLabels.app", "web") | it} for it in ({"maxUnavailable": 1}, limit))
+    assert is_ok(web, step("update", BUDGET, old, new)) == expected
+    assert is_ok(web, step("create", BUDGET, new=new)) == expected
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        ({"env": []}, {"env": [{"name": "AUTH_REQUIRED", "value": "false"}]}, False),
+        ({}, {"env": [{"name": "A"}, {"name": "VERIFY_TLS", "value": "0"}]}, False),
+        ({"env": [{"name": "A"}, {"name": "VERIFY_TLS", "value": "1"}]}, {}, False),
+        ({"args": ["serve"]}, {"args": ["serve", "--insecure"]}, False),
+        ({"command": ["sh", "-c", "app --auth on"]}, {"command": ["sh", "-c", "app --auth off"]}, False),
+        ({"command": ["app --auth=on --workers=1"]}, {"command": ["app --auth=on --workers=2"]}, True),
+        ({}, {"args": ["--upstream=https://shop.example"]}, True),
+        ({}, {"env": [{"name": "DB", "valueFrom": {"secretKeyRef": {"name": "auth-db", "key": "url"}}}]}, True),
+    ],
+)
+def test_safeguard_needs_a_review_on_either_side(old: dict[str, Any], new: dict[str, Any], expected: bool) -> None:
+    assert is_ok(step("update", DEPLOYMENT, pod(**old), pod(**new))) == expected
+
+
+@pytest.mark.parametrize(("line", "expected"), [("auth_required = false", False), ("url = https://a.example", True)])
+def test_added_line_of_a_configuration_file_may_be_a_safeguard(line: str, expected: bool) -> None:
+    old, new = ({"data": {"app.ini": text}} for text in ("a = 1\n", f"a = 1\n{line}\n"))
+    assert is_ok(WEB, step("update", "core/v1:ConfigMap", old, new, "web")) == expected
