@@ -46,12 +46,12 @@ _PROGRAMS: Mapping[str, Sequence[str]] = {
         "cluster-operator",
         "local-path-provisioner",
         "messaging-topology-operator",
-        "postgres_exporter",
         "prometheus",
         "prometheus-config-reloader",
         "prometheus-operator",
-        "redis_exporter",
     ),
+    # Go cannot vendor these with local-path-provisioner, which spells the import path of logrus differently.
+    "exporters": ("postgres_exporter", "redis_exporter"),
     "pulumi": ("pulumi", "pulumi-resource-kubernetes"),
 }
 """Groups of programs that are needed together, in build order. Pulumi is built while the nodes start."""
