@@ -11,7 +11,8 @@ _MARK = re.compile(
 _MARKS_MAX = 32
 """Each mark may cost a pass over the text, so this limit keeps the time linear. Text with more marks is rejected."""
 
-_DECODER = json.JSONDecoder()
+_DECODER = json.JSONDecoder(strict=False)
+"""Accepts line breaks within strings, which some models write. The objects are therefore encoded again."""
 
 
 def get_content_text(content: object) -> str:
@@ -23,9 +24,8 @@ def get_content_text(content: object) -> str:
 
 def find_leading_object(text: str) -> list[str]:
     """Returns the JSON object with which the text begins, if any. What follows it may be truncated."""
-    text = text.lstrip()
     with suppress(ValueError, RecursionError):
-        return [text[: _DECODER.raw_decode(text)[1]]]
+        return [json.dumps(_DECODER.raw_decode(text.lstrip())[0])]
     return []
 
 
@@ -47,8 +47,8 @@ def find_json_objects(text: str) -> list[str]:
         position = mark.end()
         if mark["object"]:
             with suppress(ValueError, RecursionError):
-                position = _DECODER.raw_decode(text, mark.start())[1]
-                objects.append(text[mark.start() : position])
+                document, position = _DECODER.raw_decode(text, mark.start())
+                objects.append(json.dumps(document))
         elif mark["thoughts"]:
             end = _REASONING_END.search(text, position)
             position = end.end() if end else len(text)

@@ -16,7 +16,8 @@ DRAFT = '{"text": "draft"}'
 @given(PROSE, TRICKY, PROSE)
 def test_json_object_is_found_in_surrounding_text(before: str, text: str, after: str) -> None:
     document = json.dumps({"text": text}, indent=1)
-    assert find_json_objects(f"<think>{before}{DRAFT}</think>{before}\n{document}{after}") == [document]
+    [found] = find_json_objects(f"<think>{before}{DRAFT}</think>{before}\n{document}{after}")
+    assert json.loads(found) == {"text": text}
 
 
 @pytest.mark.parametrize(
