@@ -14,7 +14,7 @@ from tests.common.clients import ModelControl, Scans, wait_for
 from tests.common.load import Load, percentile
 from tests.common.rewards import assert_all_granted_once, assert_granted, submit, submit_until_accepted
 from tests.containers.support.application import API, Application
-from tests.containers.support.replicated import SentinelGroup, other_servers, replicated
+from tests.containers.support.replicated import SENTINELS, SentinelGroup, other_servers, replicated
 
 pytestmark = [pytest.mark.rabbitmq, pytest.mark.usefixtures("clean_queues")]
 
@@ -39,7 +39,7 @@ def assert_all_complete(load: Load) -> None:
 
 def switch_over_under_load(group: SentinelGroup, scans: Scans) -> None:
     former = group.primary()
-    with Load(scans, per_second=4, seconds=6) as load:
+    with group.default_info_period(), Load(scans, per_second=4, seconds=6) as load:
         wait_for("a scan to be taken", lambda: load.accepted)
         group.switch_over(former)
     assert group.primary() != former
@@ -132,6 +132,14 @@ def test_primary_resumed_during_failover_loses_no_confirmed_write(
     assert group.primary() != primary
     sys.stdout.write(f"{len(load.refused)} of {len(load.posts)} refused\n")
     assert_all_complete(load)
+
+
+@pytest.mark.long
+def test_refused_switchover_rejects_no_scan(group: SentinelGroup, scans: Scans, application: Application) -> None:
+    primary = group.primary()
+    group.deny_briefly(SENTINELS, "sentinel|failover")
+    switch_over_under_load(group, scans)
+    assert "answered: NOPERM" in application.logs(primary)
 
 
 @pytest.mark.long

@@ -45,11 +45,14 @@ class RedisPods(SentinelGroup):
     def run(self, service: str, verb: str) -> bool:
         return self.application.exec(service, "sh", "/etc/redis/server.sh", verb, check=False).returncode == 0
 
+    def read_log(self, service: str) -> str:
+        return self._sh(service, "cat /data/log")
+
     def wait_for_log(self, service: str, text: str) -> None:
-        wait_for(f"{service} to say {text!r}", lambda: text in self._sh(service, "cat /data/log"), WELL_SECONDS)
+        wait_for(f"{service} to say {text!r}", lambda: text in self.read_log(service), WELL_SECONDS)
 
     def has_given_up(self, sentinel: str) -> bool:
-        return "-failover-abort-no-good-slave" in self._sh(sentinel, "cat /data/log")
+        return "-failover-abort-no-good-slave" in self.read_log(sentinel)
 
     def write(self, server: str, value: str) -> None:
         wait_for("a write", lambda: self.redis_cli(server, "set", "key", value) == "OK", WELL_SECONDS)
@@ -137,6 +140,41 @@ def test_new_and_empty_group_does_not_erase_the_last_volume(pods: RedisPods) -> 
     pods.start(SECOND)
     pods.wait_for_log(SECOND, "so as not to erase them")
     assert pods.redis_cli(FIRST, "set", "key", "new").startswith("NOREPLICAS")
+
+
+@pytest.fixture
+def patient_group(pods: RedisPods) -> RedisPods:
+    """A group whose Sentinels start no failover by themselves."""
+    pods.form_group()
+    pods.configure_sentinels("down-after-milliseconds", 600_000)
+    return pods
+
+
+def assert_hands_over(pods: RedisPods) -> None:
+    assert pods.run(FIRST, "stop"), pods.read_log(FIRST)
+    pods.write(pods.successor_of(FIRST), "new")
+    pods.wait_until_all_have("new")
+
+
+def test_handover_asks_again_after_a_refusal(patient_group: RedisPods) -> None:
+    patient_group.deny_briefly(SENTINELS, "sentinel|failover")
+    assert_hands_over(patient_group)
+    assert "answered: NOPERM" in patient_group.read_log(FIRST)
+    assert sum(patient_group.read_log(sentinel).count("+promoted-slave") for sentinel in SENTINELS) == 1
+
+
+def test_handover_asks_again_after_an_abort(patient_group: RedisPods) -> None:
+    patient_group.configure_sentinels("failover-timeout", 4000)
+    patient_group.deny_briefly(other_servers(FIRST), "slaveof", "replicaof")
+    assert_hands_over(patient_group)
+    assert any("-failover-abort" in patient_group.read_log(sentinel) for sentinel in SENTINELS)
+    assert patient_group.read_log(FIRST).count("answered: OK") >= 2
+
+
+def test_handover_repeats_a_command_that_the_server_refuses(patient_group: RedisPods) -> None:
+    patient_group.deny_briefly([FIRST], "replicaof")
+    assert_hands_over(patient_group)
+    assert "The server answered 'replicaof" in patient_group.read_log(FIRST)
 
 
 def test_standalone_redis_starts_only_on_last_primary_volume(pods: RedisPods) -> None:

@@ -3,7 +3,7 @@
 All six share the network of the single Redis container, so their addresses are stable with every engine.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,6 +18,9 @@ SENTINELS = {f"sentinel-{index}": 27000 + index for index in range(3)}
 
 _NAME = "scans"
 _FOLDER = "/etc/redis"
+_DEFAULT_INFO_MS = 10_000
+_QUICK_INFO_MS = 500
+"""How often Sentinels poll the servers. They promote no replica whose last answer is three periods old."""
 
 
 @dataclass(frozen=True)
@@ -50,18 +53,41 @@ class SentinelGroup:
 
     def wait_until_healthy(self) -> None:
         """Waits until each Sentinel knows two replicas that it can promote."""
-        for sentinel in SENTINELS:
-            # By default, Sentinels poll the servers only every ten seconds.
-            wait_for(
-                sentinel,
-                lambda sentinel=sentinel: self.redis_cli(sentinel, "sentinel", "debug", "info-period", "500") == "OK",
-            )
+        self._set_info_period(_QUICK_INFO_MS)
         for sentinel in SENTINELS:
             wait_for(
                 f"{sentinel} to know the replicas",
                 lambda sentinel=sentinel: self._candidates(sentinel) == 2,
                 WELL_SECONDS,
             )
+
+    @contextmanager
+    def default_info_period(self) -> Iterator[None]:
+        self._set_info_period(_DEFAULT_INFO_MS)
+        yield
+        self._set_info_period(_QUICK_INFO_MS)
+
+    def configure_sentinels(self, option: str, value: int) -> None:
+        for sentinel in SENTINELS:
+            assert self.redis_cli(sentinel, "sentinel", "set", _NAME, option, str(value)) == "OK"
+
+    def deny_briefly(self, services: Iterable[str], *commands: str) -> None:
+        """Makes the services refuse these commands, until just after one of them has done so."""
+        clients = [f"redis-cli -p {(SERVERS | SENTINELS)[service]}" for service in services]
+
+        def run_on_all(command: str) -> str:
+            return "; ".join(f"{client} {command}" for client in clients)
+
+        deny = run_on_all("acl setuser default " + " ".join(f"'-{command}'" for command in commands))
+        wait = f"until {{ {run_on_all('acl log')}; }} | grep -qx command; do sleep 0.05; done"
+        allow = f"{wait}; {run_on_all('acl setuser default +@all')}"
+        background = f'setsid timeout {WELL_SECONDS} sh -c "{allow}" >/dev/null 2>&1 </dev/null &'
+        self.application.exec("redis", "sh", "-c", f"export REDISCLI_AUTH=$REDIS_PASSWORD; {deny}; {background}")
+
+    def _set_info_period(self, milliseconds: int) -> None:
+        command = ("sentinel", "debug", "info-period", str(milliseconds))
+        for sentinel in SENTINELS:
+            wait_for(sentinel, lambda sentinel=sentinel: self.redis_cli(sentinel, *command) == "OK")
 
     def _candidates(self, sentinel: str) -> int:
         replicas = self.redis_cli(sentinel, "sentinel", "replicas", _NAME)

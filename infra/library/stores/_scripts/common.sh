@@ -135,5 +135,5 @@ renew_sentinels_connections() {
 expire_old_password() {
     [ -n "$old_password" ] || return 0
     sleep $OLD_PASSWORD_SECONDS
-    echo "acl setuser default <$old_password" | ask "$1" >/dev/null
+    until echo "acl setuser default <$old_password" | ask "$1" | grep -qE '^OK|does not exist'; do sleep 1; done
 }

@@ -205,18 +205,57 @@ has_successor() {
     [ -n "$primary" ] && [ "$primary" != "$(own_address)" ]
 }
 
+# Kubernetes discards a hook's output, so the server logs the text too. EVAL_RO also runs while writes are paused.
+report() {
+    echo "$*"
+    ask "$HERE" eval_ro 'redis.log(redis.LOG_WARNING, ARGV[1])' 0 "Handover: $*" >/dev/null
+}
+
+give_up() {
+    report "$* The Sentinels will replace this server as after a crash."
+    exit 1
+}
+
+# Sends a command to this server, and fails unless it is accepted.
+tell() {
+    local answer
+    answer=$(ask "$HERE" "$@")
+    case $answer in
+    OK*) ;;
+    *) report "The server answered '$*' with: ${answer:-nothing}" && return 1 ;;
+    esac
+}
+
+# Whether the chosen Sentinel still names this server, and neither runs a failover nor is about to elect a leader.
+sentinel_is_idle() {
+    local state
+    state=$(ask "$sentinel" sentinel master "$PRIMARY_NAME")
+    [ "$(echo "$state" | value ip):$(echo "$state" | value port)" = "$(own_address)" ] &&
+        ! echo "$state" | value flags | grep -qE 'failover_in_progress|o_down'
+}
+
+# A Sentinel may refuse a failover, or accept and then abort it. Asking another one could promote two replicas.
+fail_over() {
+    local answer
+    if sentinel_is_idle; then
+        answer=$(ask "$sentinel" sentinel failover "$PRIMARY_NAME")
+        report "The Sentinel $sentinel answered: ${answer:-nothing}"
+    fi
+    has_successor
+}
+
 # SENTINEL FAILOVER alone would lose what the primary accepts until it learns of its successor. If a step fails, writes
 # stay paused until the server ends, and the Sentinels replace it as after a crash.
 hand_over() {
-    within $HANDOVER_SECONDS find_sentinel || return
-    [ "$(ask "$HERE" client pause $((2 * HANDOVER_SECONDS * 1000)) write)" = OK ] || return
-    within 3 replicas_have_all || return
-    ask "$sentinel" sentinel failover "$PRIMARY_NAME"
-    within $HANDOVER_SECONDS has_successor || return
-    ask "$HERE" replicaof "${primary%:*}" "${primary##*:}"
-    ask "$HERE" config set replica-priority 0
-    ask "$HERE" config rewrite
-    ask "$HERE" client unpause
+    within $HANDOVER_SECONDS find_sentinel || give_up "No Sentinel can promote a replica."
+    within 3 tell client pause $((2 * HANDOVER_SECONDS * 1000)) write || give_up "Writes cannot be paused."
+    within 3 replicas_have_all || give_up "A replica has not caught up."
+    within $HANDOVER_SECONDS fail_over || give_up "No replica was promoted."
+    within 3 tell replicaof "${primary%:*}" "${primary##*:}" || return
+    # The server is a replica now, so waiting clients must be released whatever these two answer.
+    tell config set replica-priority 0 || true
+    tell config rewrite || true
+    within 3 tell client unpause
     # The successor accepts writes only with a replica, and the other one may not follow it yet.
     within 5 is_synchronised && sleep 3
 }
