@@ -299,7 +299,7 @@ config:
     default: false
     description: >-
       Enable Istio sidecar injection for the application's pods, and allow them to reach istiod. Requires the Istio CNI
-      plugin.
+      plugin. Changing it restarts these pods.
 
   # storage
   storageClass:

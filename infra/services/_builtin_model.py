@@ -47,6 +47,7 @@ def build_server_args(args: OnPlatform, model: Model) -> AppServiceArgs:
         avoid_domain=platform.avoid_domain,
         env=[*plain_env({"MODEL_THREADS": str(model.threads)}), *log_env(platform)],
         pod_annotations={},
+        pod_labels=_declared.build_mesh_labels(SERVICE, args.namespace, has_mesh=platform.in_mesh),
         exposure=_build_service_exposure(high_availability=platform.high_availability),
         service=service,
     )

@@ -20,3 +20,12 @@ def is_in_mesh(service: topology.Service) -> bool:
     if service.is_job:
         return False
     return service.namespace in namespaces.APP or topology.Server.CHARACTER in service.uses
+
+
+def build_mesh_labels(name: str, namespace: str, *, has_mesh: bool) -> dict[str, str]:
+    """Returns the pod labels that ask for a sidecar.
+
+    A namespace's label affects only new pods. This one changes the pod template, so switching Istio restarts the pods.
+    """
+    is_member = namespace in namespaces.APP or (name in BY_NAME and is_in_mesh(BY_NAME[name]))
+    return {"sidecar.istio.io/inject": "true"} if has_mesh and is_member else {}

@@ -24,6 +24,7 @@ from ..library.kubernetes.workload import (
     WorkloadArgs,
     _worker_rollout,
 )
+from ._declared import build_mesh_labels
 from .platform import Platform, broker_config_maps, broker_env, log_env, tracing_env
 
 HEALTH = Port(name="health", number=9001)
@@ -148,5 +149,6 @@ def service_args(
         env=[*broker_env(platform, name), *env, *log_env(platform), *(tracing_env(platform) if traced else [])],
         config_maps=broker_config_maps(platform),
         pod_annotations={FINGERPRINT: fingerprint(*secrets, platform.users[name].identity)},
+        pod_labels=build_mesh_labels(name, args.namespace, has_mesh=platform.in_mesh),
         exposure=exposure,
     )

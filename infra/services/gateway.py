@@ -35,6 +35,7 @@ from ..library.kubernetes.resources import amount, requirements
 from ..library.kubernetes.security import APP_UID, container_context, pod_context
 from ..library.kubernetes.workload import KEEP_ALL, own_pod_spec, replicated, volume
 from . import _api_service, authz, namespaces
+from ._declared import build_mesh_labels
 from .app_service import OnPlatform
 
 APPLICATION = "scan"
@@ -141,7 +142,10 @@ def deployment_spec(name: str, args: GatewayArgs, configuration: str) -> apps.De
     if replicas > 1:
         spec.topology_spread_constraints = spread(selector(APPLICATION, name))
     annotations = {CONFIGURATION: fingerprint(configuration)}
-    return replicated(name, APPLICATION, spec, replicas=replicas, rollout=KEEP_ALL, annotations=annotations)
+    mesh = build_mesh_labels(name, args.namespace, has_mesh=args.platform.in_mesh)
+    return replicated(
+        name, APPLICATION, spec, replicas=replicas, rollout=KEEP_ALL, annotations=annotations, more_labels=mesh
+    )
 
 
 def container(name: str, args: GatewayArgs) -> core.ContainerArgs:

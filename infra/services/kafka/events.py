@@ -81,10 +81,8 @@ def _declared_client_args(args: KafkaArgs, name: str, env: Sequence[EnvVarArgs],
     [module] = _declared.module_arguments(name)
     tracing = tracing_env(args.platform) if service.traced else []
     client = client_args(args, name, module, [*env, *tracing], replicas)
-    if args.platform.in_mesh and _declared.is_in_mesh(service):
-        # The namespace stays outside the mesh, because it also holds Kafka's brokers.
-        return replace(client, pod_labels={"sidecar.istio.io/inject": "true"})
-    return client
+    # The namespace stays outside the mesh, because it also holds Kafka's brokers.
+    return replace(client, pod_labels=_declared.build_mesh_labels(name, args.namespace, has_mesh=args.platform.in_mesh))
 
 
 def client_args(

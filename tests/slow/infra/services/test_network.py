@@ -41,6 +41,18 @@ def test_istio_sidecars_reach_istiod_and_skip_jobs() -> None:
             assert [peer["podSelector"]["matchLabels"] for peer in peers] == [{"app": "istiod"}]
 
 
+def test_switching_istio_restarts_exactly_the_pods_with_a_sidecar() -> None:
+    def list_templates(istio: str) -> dict[tuple[str, str], object]:
+        stack = run_stack("dev", **variants.MESH | {"istio": istio})
+        workloads = (resource for kind in ("Deployment", "StatefulSet") for resource in stack.of_kind(kind))
+        return {(resource.metadata["namespace"], resource.name): resource.spec["template"] for resource in workloads}
+
+    inside, outside = list_templates("true"), list_templates("false")
+    restarted = {key for key in inside if inside[key] != outside[key]}
+    assert restarted == {key for key in inside if key[0] in namespaces.APP} | {("events", "events-worker")}
+    assert not [key for key, template in outside.items() if key[0] in namespaces.APP and "istio" in str(template)]
+
+
 def test_events_worker_joins_the_mesh_to_call_character() -> None:
     stack = run_stack("dev", **variants.MESH)
     labels = stack.one("Deployment", "events-worker").spec["template"]["metadata"]["labels"]
