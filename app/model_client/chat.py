@@ -2,22 +2,22 @@
 
 import json
 import logging
-import threading
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from http.client import HTTPException
-from typing import Annotated, Any, NamedTuple, TypeVar
+from typing import Annotated, Any, TypeVar
 from urllib.parse import SplitResult, parse_qsl, unquote, urlsplit
 
 from opentelemetry.trace import SpanKind
-from prometheus_client import Counter, Gauge
-from pydantic import BaseModel, ConfigDict, Field, ValidationError
+from prometheus_client import Counter
+from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationError
 
 from app.model_client import errors
+from app.model_client._availability import Availability
 from app.model_client.complaint import SentRequest, read_provider_error
 from app.model_client.content import find_json_objects, find_leading_object, get_content_text
-from app.model_client.errors import MISCONFIGURATIONS, OUTAGES, Action, CallFailed, Cause
+from app.model_client.errors import OUTAGES, Action, CallFailed, Cause, Decision
 from app.model_client.transport import ConnectionLost, HttpTransport, encode_basic_auth
 from app.runtime.caching import cache
 from app.tracing import names
@@ -35,24 +35,8 @@ _TOKEN_LIMITS = ("max_tokens", "max_completion_tokens")
 """Ollama ignores the second name, and Mistral refuses it. OpenAI's reasoning models refuse the first."""
 _ROUTE = "/chat/completions"
 
-_WAITING_SECONDS = 300
-"""A waiting scan retries within this time."""
-_RESTART_SECONDS = 120
-"""A server that is unreachable for less than this is probably restarting, which is no reason for an alert."""
-
 _PROBE_MESSAGES = ({"role": "user", "content": 'Answer in JSON with {"ok": true}.'},)
 
-_ALARMS = {cause: cause for cause in MISCONFIGURATIONS | OUTAGES}
-_ALARMS |= {Cause.FORMAT: Cause.REQUEST, Cause.NOT_READY: Cause.UNREACHABLE}
-"""The causes for which no call can succeed, and their labels in the metric."""
-
-MISCONFIGURED = Gauge(
-    "scan_model_misconfigured",
-    "1 while the model's endpoint refuses all calls because of a configuration error, or stays unreachable, by cause.",
-    ["cause"],
-)
-for _cause in _ALARMS.values():
-    MISCONFIGURED.labels(_cause).set(0)
 TOKENS = Counter(
     "scan_model_tokens",
     "Tokens that the model's endpoint has reported, including those of unusable answers.",
@@ -84,7 +68,8 @@ class _Message(BaseModel):
 
 
 class _Choice(BaseModel):
-    message: _Message
+    message: Annotated[_Message, BeforeValidator(lambda message: message or {})] = _Message()
+    """A provider's filter may remove the whole message."""
     finish_reason: Any = None
 
 
@@ -122,7 +107,7 @@ class Completion(BaseModel):
 
     def read_answer(self, answer: type[AnswerForm]) -> AnswerForm:
         """Validates the model's answer. An invalid one is retryable, because the model may do better next time."""
-        if self.choices[0].message.refusal or self.choices[0].finish_reason == "content_filter":
+        if self.choices[0].message.refusal or str(self.choices[0].finish_reason).startswith("content_filter"):
             raise CallFailed(errors.FAIL, "it refuses to answer")
         if (found := self.find_answer(answer)) is not None:
             return found
@@ -145,7 +130,7 @@ class ModelClient:
         self._secrets = _secrets_to_redact(url, api_key)
         self._timeout_seconds = timeout_seconds
         self._fields = dict(request_fields or {})
-        self._alarm = _MisconfigurationAlarm()
+        self._availability = Availability()
         self._refused_formats: dict[tuple[str, str], int] = {}
         """How many of the response formats to skip, by model and form."""
 
@@ -162,15 +147,12 @@ class ModelClient:
         # No trace context is sent, because the endpoint may belong to a third party.
         with start_span("ask the model", SpanKind.CLIENT, {names.STEP: name}) as traced:
             try:
-                if probe:
-                    self._probe_server(model)
-                completion = self.request_completion(model=model, name=name, messages=messages, answer=answer)
-                self._alarm.clear(model, has_fetched=bool(SentRequest(messages, "").picture_urls))
+                completion = self._request_with_probes(model, name, messages, answer, probe)
+                self._availability.record_answer(model, has_fetched=bool(SentRequest(messages, "").picture_urls))
                 answered = completion.read_answer(answer)
             except CallFailed as failure:
                 traced.set_outcome(failure.decision.cause.value, is_fault=True)
-                if failure.decision.cause in _ALARMS:
-                    self._alarm.trigger(model, failure)
+                self._availability.record_failure(model, failure)
                 raise
             traced.set_outcome("answered")
             return answered
@@ -178,7 +160,7 @@ class ModelClient:
     def request_completion(
         self, *, model: str, name: str, messages: Sequence[Message], answer: type[BaseModel]
     ) -> Completion:
-        """Like ``complete``, but returns the whole response, whose answer may be invalid."""
+        """Like ``complete``, but sends no probes, and returns the whole response, whose answer may be invalid."""
         deadline = time.monotonic() + self._timeout_seconds
         request, completion = self._post_with_best_format(
             {"model": model, "messages": messages}, name, answer, deadline
@@ -190,22 +172,34 @@ class ModelClient:
             return self._post_with_token_limit(request, name, deadline) or completion
         return completion
 
-    def _probe_server(self, model: str) -> None:
-        """Raises ``CallFailed`` if the server is down or busy.
+    def _request_with_probes(
+        self, model: str, name: str, messages: Sequence[Message], answer: type[BaseModel], probes_first: bool
+    ) -> Completion:
+        """Makes the call. If it gets an unknown error, a probe shows whether the server answers anybody."""
+        # A step's lease has room for two timeouts, so two probes have to share one.
+        deadline = time.monotonic() + 2 * self._timeout_seconds
+        if probes_first and (probe := self._probe(model, deadline)) and (outage := _find_outage(probe)):
+            raise CallFailed(outage._replace(action=Action.HOLD), probe.detail) from probe
+        try:
+            return self.request_completion(model=model, name=name, messages=messages, answer=answer)
+        except CallFailed as failure:
+            is_unknown = failure.decision in (errors.UNKNOWN_ERROR, errors.UNKNOWN_REFUSAL)
+            if is_unknown and (probe := self._probe(model, deadline)) and (wait := _decide_wait(failure, probe)):
+                raise CallFailed(wait, failure.detail) from failure
+            raise
 
-        Through a proxy, a server that was down looks the same as one that the request has crashed. The probe tells
-        them apart. It is a completion, because a gateway answers other routes itself.
+    def _probe(self, model: str, deadline: float) -> CallFailed | None:
+        """Sends a prompt without any of the scan's data. Returns its failure, or None if the server has answered.
+
+        The probe is a completion, because a gateway answers other routes itself.
         """
-        deadline = time.monotonic() + self._timeout_seconds
+        deadline = min(deadline, time.monotonic() + self._timeout_seconds)
         try:
             self._post_with_best_format({"model": model, "messages": _PROBE_MESSAGES}, "probe", _Probe, deadline)
         except CallFailed as failure:
-            decision = errors.UNREACHABLE if failure.decision.cause is Cause.TIMEOUT else failure.decision
-            # Any other error shows that the server is up. The built-in model, for example, refuses the probe's form.
-            if decision.cause in (*OUTAGES, Cause.BUSY):
-                raise CallFailed(decision._replace(action=Action.HOLD), failure.detail) from failure
-        else:
-            self._alarm.clear(model, has_fetched=False)
+            return failure
+        self._availability.clear_alarm(model, has_fetched=False)
+        return None
 
     def _post_with_token_limit(self, request: _Request, name: str, deadline: float) -> Completion | None:
         """Repeats a request, because without a limit, some endpoints stop after a few hundred tokens."""
@@ -264,7 +258,7 @@ class ModelClient:
             raise CallFailed(errors.UNREACHABLE, f"the call failed: {error!r}") from error
         except (HTTPException, ValueError) as error:
             # The messages of these errors may contain headers and the URL.
-            raise CallFailed(errors.RETRY, f"the call failed: {type(error).__name__}") from None
+            raise CallFailed(errors.UNKNOWN_ERROR, f"the call failed: {type(error).__name__}") from None
         if len(body) > _ANSWER_BYTES:
             raise CallFailed(errors.RETRY, f"its answer is longer than {_ANSWER_BYTES} bytes")
         sent = SentRequest(request["messages"], self._secrets, tuple(self._fields))
@@ -272,61 +266,29 @@ class ModelClient:
         if complaint is not None:
             if request.keys() & _TOKEN_LIMITS and complaint.status in (400, 422):
                 raise _TokenLimitRefused
-            raise CallFailed(errors.decide(complaint), complaint.reason)
+            raise CallFailed(errors.decide(complaint), complaint.reason, complaint.codes)
         completion = _parse_completion(body)
         for kind in ("prompt", "completion"):
             TOKENS.labels(request["model"], name, kind).inc(completion.count_tokens(kind))
         return completion
 
 
-class _Refusal(NamedTuple):
-    """A run of calls that have failed for the same cause, with the monotonic times of the first and the last."""
+def _find_outage(probe: CallFailed) -> Decision | None:
+    """Returns how to wait if a probe's failure shows that the server is down or busy.
 
-    cause: Cause
-    first: float
-    last: float
-
-    @property
-    def needs_alert(self) -> bool:
-        return self.cause is not Cause.UNREACHABLE or self.last - self.first >= _RESTART_SECONDS
+    A refusal shows that it is up. The built-in model, for example, refuses the probe's form.
+    """
+    if probe.decision.cause in (Cause.TIMEOUT, Cause.UNKNOWN_ERROR):
+        return errors.UNREACHABLE
+    return probe.decision if probe.decision.cause in (*OUTAGES, Cause.BUSY) else None
 
 
-class _MisconfigurationAlarm:
-    """Logs and counts a misconfiguration once, not for every scan."""
-
-    def __init__(self) -> None:
-        self._lock = threading.Lock()
-        self._refusals: dict[str, _Refusal] = {}
-        """The current refusal of each model, by its name."""
-
-    def trigger(self, model: str, failure: CallFailed) -> None:
-        cause = _ALARMS[failure.decision.cause]
-        now = time.monotonic()
-        with self._lock:
-            before = self._refusals.get(model)
-            is_known = before is not None and before.cause is cause
-            first = before.first if before and is_known and now - before.last < _WAITING_SECONDS else now
-            self._refusals[model] = _Refusal(cause, first, now)
-            self._update_gauge()
-        if not is_known:
-            logger.error("the model %s cannot be used, and its scans wait: %s", model, failure)
-
-    def clear(self, model: str, *, has_fetched: bool) -> None:
-        """Clears the alarm. An alarm about image URLs stays while such scans wait, unless this call had a URL."""
-        with self._lock:
-            if model not in self._refusals:
-                return
-            cause, _, last = self._refusals[model]
-            if cause is Cause.IMAGE_URL and not has_fetched and time.monotonic() - last < _WAITING_SECONDS:
-                return
-            del self._refusals[model]
-            self._update_gauge()
-        logger.info("the model %s answers again", model)
-
-    def _update_gauge(self) -> None:
-        present = {refusal.cause for refusal in self._refusals.values() if refusal.needs_alert}
-        for cause in _ALARMS.values():
-            MISCONFIGURED.labels(cause).set(cause in present)
+def _decide_wait(call: CallFailed, probe: CallFailed) -> Decision | None:
+    """Returns how to wait after a call's unknown error, or None if the probe's failure shows no outage."""
+    if call.decision == probe.decision == errors.UNKNOWN_REFUSAL and call.codes == probe.codes:
+        return errors.UNREACHABLE
+    # The call may have been billed, and may have caused the outage.
+    return outage._replace(action=Action.INTERRUPT) if (outage := _find_outage(probe)) else None
 
 
 def _build_completions_url(base_url: str) -> SplitResult:
@@ -356,7 +318,7 @@ def _parse_completion(body: bytes) -> Completion:
     try:
         return Completion.model_validate_json(body)
     except ValidationError:
-        raise CallFailed(errors.RETRY, "its answer is not a chat completion") from None
+        raise CallFailed(errors.UNKNOWN_ERROR, "its answer is not a chat completion") from None
 
 
 @cache

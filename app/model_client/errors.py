@@ -2,6 +2,7 @@
 
 The status decides first. Providers use some statuses differently, though: a wrong key is a 401 at OpenAI and a 400 at
 Google, and a 403 may be a missing permission or a refused image. In such cases the error's text decides.
+An error that no row matches may concern one call or all of them, which the client finds out with a probe.
 """
 
 from collections.abc import Callable, Container
@@ -39,6 +40,10 @@ class Cause(StrEnum):
     BUSY = auto()
     TIMEOUT = auto()
     INPUT = auto()
+    UNKNOWN_REFUSAL = auto()
+    """The server calls the request invalid, so it has not started the call. The reason is not recognised."""
+    UNKNOWN_ERROR = auto()
+    """Any other response that is not recognised. The server may have started the call."""
     OTHER = auto()
 
 
@@ -50,6 +55,8 @@ class Decision(NamedTuple):
 
 
 RETRY = Decision(Action.RETRY, Cause.OTHER)
+UNKNOWN_REFUSAL = Decision(Action.RETRY, Cause.UNKNOWN_REFUSAL)
+UNKNOWN_ERROR = Decision(Action.RETRY, Cause.UNKNOWN_ERROR)
 TIMED_OUT = Decision(Action.RETRY, Cause.TIMEOUT)
 FAIL = Decision(Action.FAIL, Cause.INPUT)
 BUSY = Decision(Action.WAIT, Cause.BUSY, 15)
@@ -69,13 +76,14 @@ OUTAGES = dict.fromkeys((Cause.UNREACHABLE, Cause.NOT_READY), "the server is una
 
 
 class CallFailed(Exception):
-    """A call has brought no usable answer."""
+    """A call has brought no usable answer. ``codes`` are those of the endpoint's error."""
 
-    def __init__(self, decision: Decision, detail: str) -> None:
+    def __init__(self, decision: Decision, detail: str, codes: tuple[str, ...] = ()) -> None:
         summary = (MISCONFIGURATIONS | OUTAGES).get(decision.cause)
         super().__init__(f"{summary} ({detail})" if summary else detail)
         self.decision = decision
         self.detail = detail
+        self.codes = codes
 
 
 _FORMAT_PHRASES = (
@@ -110,11 +118,8 @@ _PHRASES = {
 _NO_URL_SUPPORT_PHRASES = ("urls are not currently supported", "must be a base64 encoded image")
 _NO_VISION_PHRASES = ("image input is not supported", "this model is missing data required for image input")
 """llama.cpp and Ollama begin their 500 error like this for a model without vision."""
-_CRASH_PHRASES = (
-    *("reset before headers", "enginecore encountered an issue"),
-    *("runner has unexpectedly stopped", "encountered while running the model"),
-)
-"""Envoy (503), vLLM (500) and Ollama (500) report with these words that the model's process died during the call."""
+_CRASH_PHRASES = ("reset before headers", "runner has unexpectedly stopped", "encountered while running the model")
+"""The model's process died during the call. A probe cannot show this: Envoy says it with 503, and Ollama restarts."""
 _PHOTO_CODES = ("invalid_image", "image_parse_error", "invalid_base64", "content_filter", "content_policy")
 _PHOTO_STEMS = ("image", "picture", "media type", "file uri", "filter", "safety", "moderation", "inappropriate")
 _DOWNLOAD_STEMS = ("download", "fetch", "retrieve", "mime type")
@@ -205,12 +210,14 @@ _TABLE = (
     _Row({429, 529}, BUSY),
     _Row({*_BAD_REQUEST, *_5XX}, BUSY._replace(action=Action.INTERRUPT), _has_retry_after),
     _Row(_4XX, BUSY, _has_retry_after),
+    _Row({400, 422}, UNKNOWN_REFUSAL),
 )
 
 
 def decide(error: ProviderError) -> Decision:
     """Returns the decision for an error. Retry-After sets the delay, unless the configuration has to be fixed."""
-    decision = next((row.decision for row in _TABLE if error.status in row.statuses and row.applies(error)), RETRY)
+    matches = (row.decision for row in _TABLE if error.status in row.statuses and row.applies(error))
+    decision = next(matches, UNKNOWN_ERROR)
     if decision.delay_seconds and _has_retry_after(error) and decision.cause not in MISCONFIGURATIONS:
         return decision._replace(delay_seconds=error.retry_after_seconds)
     return decision

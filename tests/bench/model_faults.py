@@ -1,10 +1,12 @@
 """Measures how scans recover from a model's faults: ``python -m tests.bench.model_faults [COMMIT]``.
 
-The cases run side by side, in real time, for about five minutes. Each has its own scripted model, vhost, Redis and API,
+The cases run in real time, in two rounds of about eight minutes. Each has its own scripted model, vhost, Redis and API,
 and two workers from the commit. The API and the workers run on this machine. Times count from the first scan.
+The cases about alerts need promtool, which ``make privileged-tools`` installs.
 """
 
 import argparse
+import math
 import re
 import sys
 import tempfile
@@ -24,17 +26,22 @@ import httpx
 import yaml
 
 from app import topology
+from tests.bench.model_alerts import describe_alerts, scrape
 from tests.common.clients import ROOT, Broker, Scans, wait_for
 from tests.common.releases import Release
 from tests.common.rewards import CAN
 from tests.containers.support.application import API, APP_SERVICES, GATEWAY, WEBHOOKS, WORKER, Application
-from tests.containers.support.fragile_model import CRASHES, HARMLESS, FragileModel, Front
+from tests.containers.support.fragile_model import CRASHES, ERRS, HARMLESS, REFUSAL, FragileModel, Front
 from tests.containers.support.local_services import LocalService, run_locally
 
 LIMIT_SECONDS = 300
 """A scan that has not ended by this time, or half of it after the last fault or upload, counts as unfinished."""
 
+_LANES = 11
+"""The cases that run side by side. An application has no ports for many more."""
 _STARTING_LANES = 4
+_ALERT_SECONDS = 390
+_DEAD_VISION = topology.dead_letter_queue(topology.VISION.queue)
 
 
 @dataclass
@@ -43,6 +50,7 @@ class Lane:
 
     model: FragileModel
     scans: Scans
+    count_dead_letters: Callable[[], int]
     workers: list[LocalService]
     ids: list[str] = field(default_factory=list)
     start: float = 0
@@ -57,14 +65,14 @@ class Lane:
     def wait_for_call(self) -> None:
         wait_for("a call", self.model.list_running, LIMIT_SECONDS, every_seconds=0.1)
 
-    def finish(self) -> str:
+    def finish(self, selection: slice = slice(None)) -> str:
         """Waits for the scans, and describes how they have ended."""
         deadline = max(self.start + LIMIT_SECONDS, time.monotonic() + LIMIT_SECONDS / 2)
-        for task_id in self.ids:
+        for task_id in self.ids[selection]:
             while self._read_end(task_id) == "unfinished" and time.monotonic() < deadline:
                 time.sleep(0.5)
         self.seconds = time.monotonic() - self.start
-        ends = Counter(map(self._read_end, self.ids))
+        ends = Counter(map(self._read_end, self.ids[selection]))
         return f"{', '.join(f'{count} {end}' for end, count in ends.most_common())} after {self.seconds:.0f} s"
 
     def _read_end(self, task_id: str) -> str:
@@ -74,8 +82,8 @@ class Lane:
         )
 
 
-def crash_on_one_photo(lane: Lane) -> str:
-    lane.model.reset(Front.HTTP_PROXY, call_seconds=5, restart_seconds=10)
+def crash_on_one_photo(lane: Lane, front: Front = Front.HTTP_PROXY) -> str:
+    lane.model.reset(front, call_seconds=5, restart_seconds=10)
     for count, kind in ((5, HARMLESS), (1, CRASHES), (5, HARMLESS)):
         lane.submit(count, kind)
     return f"{lane.finish()}, {lane.model.crashes} crashes"
@@ -146,6 +154,51 @@ def limit_slots(lane: Lane) -> str:
     return f"{ends}, {busy:.0%} busy, {lane.model.refused} refusals"
 
 
+def refuse_everything(lane: Lane, *, statuses: tuple[int, ...]) -> str:
+    """Each status lasts for a second, in turn."""
+    lane.model.reset(Front.NOTHING, call_seconds=5)
+    for second in range(180):
+        lane.model.refuse(statuses[second % len(statuses)], math.inf)
+        if second % 10 == 0:
+            lane.submit(1)
+        time.sleep(1)
+    lane.model.refuse(0, seconds=0)
+    return f"{lane.finish()}, {lane.model.refused} refusals"
+
+
+def fail_one_call(lane: Lane) -> str:
+    lane.model.reset(Front.NOTHING, call_seconds=5, probe_seconds=1, first_errors=1)
+    lane.submit(1)
+    ends = lane.finish()
+    failed, repeated, _ = (call for call in lane.model.calls if call.scan)
+    return f"{ends}, {repeated.start - failed.end:.1f} s before the repeat, with probes of 1 s"
+
+
+def fail_one_photo(lane: Lane) -> str:
+    lane.model.reset(Front.NOTHING, call_seconds=3, probe_seconds=1)
+    lane.submit(1, ERRS)
+    lane.submit(10)
+    ends = f"{lane.finish(slice(1, None))}, {lane.finish(slice(1))}"
+    dead_letters = wait_for("the dead letter", lane.count_dead_letters)
+    return f"{ends}, {lane.model.count_calls(f'scan-{ERRS}-0')} calls, {dead_letters} dead letter"
+
+
+def answer_nobody(lane: Lane, *, status: int) -> str:
+    lane.model.refuse(status, math.inf)
+    lane.submit(5)
+    alerts = describe_alerts(scrape(lane.workers, _ALERT_SECONDS))
+    lines = (line for worker in lane.workers for line in worker.log.splitlines())
+    is_found = any("answers no calls" in line and REFUSAL in line for line in lines)
+    return f"{alerts}, and the runbook {'finds' if is_found else 'does not find'} the message"
+
+
+def saturate(lane: Lane) -> str:
+    lane.model.reset(Front.NOTHING, call_seconds=20, slots=1)
+    lane.submit(20)
+    alerts = describe_alerts(scrape(lane.workers, _ALERT_SECONDS))
+    return f"{alerts}, {len(lane.model.calls)} calls, {lane.model.refused} refusals"
+
+
 CASES: dict[str, Callable[[Lane], str]] = {
     "crashes on one photo of 11": crash_on_one_photo,
     "is down for 3 minutes": partial(stay_down, has_proxy=False),
@@ -157,6 +210,17 @@ CASES: dict[str, Callable[[Lane], str]] = {
     "restarts three times under 16 calls of 10 s": partial(restart, scans=16, times=3),
     "answers 10% of calls with 502": fail_at_random,
     "has 4 slots, and answers 429 above them": limit_slots,
+    "crashes on one photo of 11, which a proxy reports as 500": partial(crash_on_one_photo, front=Front.VAGUE_PROXY),
+    **{
+        f"answers everything with {status} for 3 minutes": partial(refuse_everything, statuses=(status,))
+        for status in (400, 408, 424, 498, 500)
+    },
+    "answers everything with 500, 502 and 408 in turn": partial(refuse_everything, statuses=(500, 502, 408)),
+    "answers one call with 500": fail_one_call,
+    "always answers one photo of 11 with 500": fail_one_photo,
+    "keeps answering 429, which must alert": partial(answer_nobody, status=429),
+    "keeps answering 500, which must alert": partial(answer_nobody, status=500),
+    "is saturated by an import, which must not alert": saturate,
 }
 
 
@@ -185,7 +249,9 @@ def open_lane(application: Application, roots: list[Path], redis_port: int) -> I
         workers = [stack.enter_context(run(WORKER, root, MODEL_BASE_URL=model.url)) for root in roots]
         for worker in workers:
             stack.callback(worker.process.kill)
-        yield Lane(model, Scans(stack.enter_context(httpx.Client(base_url=api.url, timeout=30))), workers)
+        scans = Scans(stack.enter_context(httpx.Client(base_url=api.url, timeout=30)))
+        broker = Broker(application.broker.http, vhost)
+        yield Lane(model, scans, lambda: len(broker.messages(_DEAD_VISION)), workers)
 
 
 def measure(roots: list[Path], name: str, cases: list[str]) -> None:
@@ -227,7 +293,8 @@ def main() -> None:
     releases = [commit and Release(commit) for commit in (arguments.commit, arguments.beside or arguments.commit)]
     cases = [case for case in CASES if re.search(arguments.only, case)]
     name = f"eco2-faults-{zlib.crc32(repr(releases).encode()):08x}"
-    measure([release.root if release else ROOT for release in releases], name, cases)
+    for first in range(0, len(cases), _LANES):
+        measure([release.root if release else ROOT for release in releases], name, cases[first : first + _LANES])
 
 
 if __name__ == "__main__":

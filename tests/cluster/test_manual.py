@@ -18,6 +18,7 @@ import yaml
 from app import topology
 from lab.clients.brokers import BROKER_PODS
 from lab.clients.shell import Shell
+from lab.model.answers import VISION_SCHEMA
 from tests.cluster.docs_reader import DocsReader
 from tests.cluster.monitoring import Prometheus
 from tests.cluster.outages import Lab
@@ -43,7 +44,7 @@ def placeholders(
     with model_client.set(fault="error401"):
         waiting = scans.submit(photos[0])
         wait_for("the key to be refused", lambda: scans.status(waiting)["waiting"])
-    with model_client.set(fault="error500"):
+    with model_client.set(fault="error500", fault_schema=VISION_SCHEMA):
         scan = scans.submit(photos[0])
         assert scans.finish(scan)["error"]["code"] == "model_unavailable"
     broker.publish(topology.DLX.name, ARCHIVE, "given up")

@@ -34,6 +34,7 @@ from lab.clients.rewards import FLUSH_SECONDS, RewardRows
 from lab.clients.shell import Shell
 from lab.kubernetes.cluster import LabCluster
 from lab.kubernetes.image_store import ImageStore
+from lab.model.answers import VISION_SCHEMA
 from tests.cluster.brokers import assert_stream_replicates, connect_broker
 from tests.cluster.docs_reader import create_docs_reader
 from tests.cluster.environment import lab_stack
@@ -179,7 +180,7 @@ def failed_scans(lab: Lab, count: int) -> list[str]:
     address = f"http://{lab.shell.get_cluster_ip('model', 'model')}:8000"
     with (
         httpx.Client(base_url=address, timeout=30) as http,
-        ModelControl(http).set(vision_seconds=0.1, fault="error500"),
+        ModelControl(http).set(vision_seconds=0.1, fault="error500", fault_schema=VISION_SCHEMA),
     ):
         tasks = [lab.scans.submit_url(CAN, user=f"unlucky-{position}") for position in range(count)]
         assert {lab.scans.finish(task, SCAN_TIMEOUT_SECONDS)["status"] for task in tasks} == {"failed"}

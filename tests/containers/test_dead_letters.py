@@ -14,6 +14,7 @@ import redis
 
 from app import topology
 from app.state.record import Status, Step, task_key
+from lab.model.answers import VISION_SCHEMA
 from tests.common.clients import Broker, Json, ModelControl, Scans, wait_for
 from tests.common.rewards import CAN
 from tests.containers.support.application import API, REWARDS, WORKER, Application
@@ -185,7 +186,10 @@ def test_unroutable_retry_fails_scan_and_is_dead_lettered(
 ) -> None:
     """The retry expires within seconds instead of waiting. The commands are from the ``UnroutedMessages`` runbook."""
     retry_queue = topology.SCAN_LADDER[0].name
-    with model.set(vision_seconds=0.1, fault="error500"), broker.unbound(retry_queue, retry_queue):
+    with (
+        model.set(vision_seconds=0.1, fault="error500", fault_schema=VISION_SCHEMA),
+        broker.unbound(retry_queue, retry_queue),
+    ):
         task_id = scans.submit_url(CAN)
         with assert_fails_soon(scans, task_id):
             pass

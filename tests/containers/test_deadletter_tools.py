@@ -17,6 +17,7 @@ from app.messaging.confirms import Publication
 from app.state.record import photo_key, task_key
 from lab.clients.processes import kill_processes
 from lab.clients.rewards import RewardRows
+from lab.model.answers import VISION_SCHEMA
 from tests.common.clients import Broker, Json, ModelControl, Scans, wait_for
 from tests.common.rewards import CAN
 from tests.containers.support.application import REWARDS, Application
@@ -119,7 +120,7 @@ def test_requeued_scans_complete_unless_photo_expired(
     photo: Path,
     application: Application,
 ) -> None:
-    with application.quick_retries(), model.set(vision_seconds=0.1, fault="error500"):
+    with application.quick_retries(), model.set(vision_seconds=0.1, fault="error500", fault_schema=VISION_SCHEMA):
         complete = scans.submit_url(CAN)
         without_photo = scans.submit(photo)
         assert {scans.finish(task_id)["status"] for task_id in (complete, without_photo)} == {"failed"}

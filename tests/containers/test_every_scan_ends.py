@@ -28,6 +28,8 @@ MAX_CRASHES = 4
 MAX_CALLS_PER_STEP = 7
 """The limits that docs/reference/scan-lifecycle.md states. Each killed worker may add one."""
 END_SECONDS = 180
+CLEAR_FRONTS = (Front.NOTHING, Front.HTTP_PROXY, Front.TCP_PROXY)
+"""With these, a crash counts as an interruption even if the server is back before the probe."""
 
 
 class Workers:
@@ -136,7 +138,7 @@ def first_is_quick(first, *others):
     return [first, *(pytest.param(other, marks=pytest.mark.long) for other in others)]
 
 
-@pytest.mark.parametrize("front", first_is_quick(*Front))
+@pytest.mark.parametrize("front", first_is_quick(*CLEAR_FRONTS))
 def test_photo_that_crashes_the_server_fails_alone(scenario, fragile, front):
     fragile.reset(front)
     scenario.submit(*[HARMLESS] * 5, CRASHES, *[HARMLESS] * 5)
@@ -144,7 +146,7 @@ def test_photo_that_crashes_the_server_fails_alone(scenario, fragile, front):
     assert fragile.crashes == MAX_CRASHES
 
 
-@pytest.mark.parametrize("front", first_is_quick(Front.HTTP_PROXY, Front.TCP_PROXY, Front.NOTHING))
+@pytest.mark.parametrize("front", first_is_quick(Front.VAGUE_PROXY, *CLEAR_FRONTS))
 def test_long_outage_fails_no_scan(scenario, fragile, front):
     fragile.reset(front)
     fragile.crash(math.inf)
@@ -153,6 +155,23 @@ def test_long_outage_fails_no_scan(scenario, fragile, front):
     fragile.reset(front)
     assert set(scenario.wait_for_ends().values()) == {"completed"}
     assert {fragile.count_calls(name) for name in scenario.ids} == {2}
+
+
+@pytest.mark.parametrize("status", first_is_quick(400, 408, 424, 498))
+def test_unknown_status_for_everybody_fails_no_scan(scenario, fragile, status):
+    fragile.reset(Front.NOTHING)
+    fragile.refuse(status, math.inf)
+    scenario.submit(*[HARMLESS] * 5)
+    wait_for("more refusals than attempts and probes", lambda: fragile.refused > 10 * MAX_CALLS_PER_STEP, END_SECONDS)
+    fragile.reset(Front.NOTHING)
+    assert set(scenario.wait_for_ends().values()) == {"completed"}
+
+
+def test_unknown_status_for_one_photo_fails_only_its_scan(scenario, fragile):
+    fragile.reset(Front.NOTHING)
+    scenario.submit(ERRS, HARMLESS)
+    assert list(scenario.wait_for_ends().values()) == ["model_unavailable", "completed"]
+    assert [fragile.count_calls(name) for name in scenario.ids] == [4, 2]
 
 
 def test_probe_does_not_use_up_a_rate_limit(scenario, fragile):
@@ -182,7 +201,7 @@ def inject_faults(random, scenario, workers):
         lambda: scenario.submit(CRASHES),
         lambda: scenario.submit(ERRS),
         lambda: scenario.fragile.crash(random.uniform(0, 3)),
-        lambda: scenario.fragile.refuse(random.choice((401, 429, 503, 521, 529)), random.uniform(0, 3)),
+        lambda: scenario.fragile.refuse(random.choice((400, 401, 408, 429, 500, 503, 521, 529)), random.uniform(0, 3)),
         lambda: scenario.cancel(random.sample(list(scenario.ids)[-6:], 2)),
         lambda: workers.kill(random.choice(workers.ports)),
         scenario.purge,
@@ -206,7 +225,7 @@ def read_published_ends(changes):
 @pytest.mark.parametrize("seed", first_is_quick(*range(20)))
 def test_every_scan_ends_after_mixed_faults(scenario, fragile, workers, scans, rows, seed):
     random = Random(seed)
-    fragile.reset(random.choice(list(Front)))
+    fragile.reset(random.choice(CLEAR_FRONTS))
     with scenario.state.pubsub() as changes:
         changes.subscribe(CHANGES_CHANNEL)
         inject_faults(random, scenario, workers)

@@ -12,6 +12,7 @@ import pytest
 
 from app import topology
 from app.state.steps import MAX_INTERRUPTIONS
+from lab.model.answers import VISION_SCHEMA
 from tests.common.clients import Broker, Json, ModelControl, Scans, wait_for
 from tests.common.pages import is_korean
 from tests.common.rewards import CAN
@@ -148,7 +149,7 @@ def test_dropped_responses_fail_scan_as_interrupted(
 def test_persistent_model_fault_fails_scan_after_retries(
     fault: str, scans: Scans, model: ModelControl, broker: Broker, application: Application
 ) -> None:
-    with application.quick_retries(), model.set(vision_seconds=0.1, fault=fault):
+    with application.quick_retries(), model.set(vision_seconds=0.1, fault=fault, fault_schema=VISION_SCHEMA):
         task_id, marker = submit(scans, fault)
         end = scans.finish(task_id)
 

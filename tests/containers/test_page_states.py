@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Route, expect
 
+from lab.model.answers import VISION_SCHEMA
 from tests.common.clients import ModelControl, wait_for
 from tests.common.pages import EVENTS, STATUS, SUBMIT, FailingRoute, ScanPage
 
@@ -22,7 +23,7 @@ NOTICE_MS = 5_000
 
 
 def test_failed_scan_shows_reason_and_retries_same_photo(page: ScanPage, photo: Path, model: ModelControl) -> None:
-    with model.set(fault="error500"):
+    with model.set(fault="error500", fault_schema=VISION_SCHEMA):
         page.ask(photo)
         reason = page.expect_failure("답을 찾지 못했어요")
     assert reason == page.status()["error"]["message"], "the page does not show the server's error message"

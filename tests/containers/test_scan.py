@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from app.state.record import STAGES, photo_key, task_key
+from lab.model.answers import VISION_SCHEMA
 from tests.common.clients import ROOT, Json, ModelControl, Scans
 from tests.containers.support.application import Application
 
@@ -84,5 +85,5 @@ def test_scan_keeps_its_language_in_failures_and_rewards(
     assert (result["language"], result["rule"]) == ("en", "재활용폐기물_금속류")
     assert result["answer"].startswith("[stand-in model] This belongs with cans")
     assert (result["reward"]["character"]["code"], result["reward"]["character"]["name"]) == ("char-metal", "Metally")
-    with model.set(fault="error500"), application.quick_retries():
+    with model.set(fault="error500", fault_schema=VISION_SCHEMA), application.quick_retries():
         assert in_english()["error"]["message"] == "No answer is available right now. Try again in a moment."

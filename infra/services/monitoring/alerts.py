@@ -95,6 +95,27 @@ def rules_spec(settings: Alerts, brokers: int, broker: str = "", watched: Sequen
     return _build_rule_groups(groups, settings.runbooks)
 
 
+_MODEL = (
+    critical(
+        name="ModelMisconfigured",
+        expr="max by (cause) (scan_model_misconfigured) > 0",
+        summary="The model rejects calls: {{ $labels.cause }}",
+        description="Affected scans wait until the model's configuration is fixed, and fail after an hour.",
+    ),
+    critical(
+        name="ModelNotAnswering",
+        # The first window outlasts a scan's longest wait, but is too short for a single refusal to fire the alert.
+        expr=(
+            'sum by (model) (rate(scan_model_calls_total{outcome="unavailable"}[4m])) > 0 '
+            'unless sum by (model) (rate(scan_model_calls_total{outcome="answered"}[1m])) > 0'
+        ),
+        lasting="5m",
+        summary="The model {{ $labels.model }} answers no calls",
+        description="For five minutes, scans have waited and no worker has got an answer. Scans fail after an hour.",
+    ),
+)
+
+
 def load(settings: Alerts) -> Iterator[Alert]:
     yield warning(
         name="QueueTooLong",
@@ -124,12 +145,7 @@ def load(settings: Alerts) -> Iterator[Alert]:
         summary="{{ $value }} tasks are running",
         description="Nearly all worker threads have been busy for ten minutes. New scans may have to wait.",
     )
-    yield critical(
-        name="ModelMisconfigured",
-        expr="max by (cause) (scan_model_misconfigured) > 0",
-        summary="The model rejects calls: {{ $labels.cause }}",
-        description="Affected scans wait until the model's configuration is fixed, and fail after an hour.",
-    )
+    yield from _MODEL
     yield critical(
         name="TasksFail",
         expr=f"60 * ((sum({FAILED}) or vector(0)) + (sum({BURIED}) or vector(0))) > {settings.failures_per_minute}",

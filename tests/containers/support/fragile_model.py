@@ -22,6 +22,9 @@ ERRS = "errs"
 HARMLESS = "harmless"
 """The kinds of scans. A scan's question names it and its kind, as in ``scan-crashes-3``."""
 
+REFUSAL = "The service has a problem."
+"""The message of every refusal. It names no cause."""
+
 _DISCONNECT = 0
 
 
@@ -30,6 +33,7 @@ class Front(Enum):
 
     NOTHING = (_DISCONNECT, 503)
     HTTP_PROXY = (502, 502)
+    VAGUE_PROXY = (500, 500)
     TCP_PROXY = (_DISCONNECT, _DISCONNECT)
 
 
@@ -43,6 +47,8 @@ class Habits:
     """Calls above this rate, or above the slots, get status 429 with ``Retry-After: 1``."""
     error_share: float = 0
     """The share of calls that end with status 502."""
+    first_errors: float = 0
+    """This many of the first calls end with status 500."""
 
 
 @dataclass
@@ -136,7 +142,7 @@ class FragileModel(LocalServer):
         with self._changed:
             if (status := self._find_refusal()) is not None:
                 self.refused += 1
-                return status, b""
+                return status, json.dumps({"error": {"message": REFUSAL}}).encode()
             self.calls.append(call := Call(scan, form, time.monotonic()))
             status = self._compute(call)
         if status != 200:
@@ -168,4 +174,4 @@ class FragileModel(LocalServer):
         call.end = time.monotonic()
         if self._random.random() < self.habits.error_share:
             return 502
-        return 500 if ERRS in call.scan else 200
+        return 500 if ERRS in call.scan or self.calls.index(call) < self.habits.first_errors else 200

@@ -16,12 +16,13 @@ from app.builtin_model import admission
 from app.builtin_model.recognition import Recognition
 from app.builtin_model.server import create_app
 from app.model_client.chat import ModelClient
+from app.model_client.errors import Action
 from app.photos.download import DownloadFailed
 from app.photos.pictures import prepare_photo
 from app.rules.advice import Guess, advice_for_item
 from app.state.record import Reason, Step
 from app.steps.chain import classify_photo, write_answer
-from app.steps.running import StepFailed
+from app.steps.running import StepFailed, must_probe
 from tests.unit.app.conftest import STEP_INPUT
 
 METAL = "재활용폐기물_금속류"
@@ -126,6 +127,21 @@ def test_bad_image_fails_only_its_scan(scan, given, reason):
     with pytest.raises(StepFailed) as failure:
         scan(**given)
     assert (failure.value.reason, failure.value.decision.delay_seconds) == (reason, 0)
+
+
+def test_refused_probe_lets_the_call_through(scan):
+    token = must_probe.set(True)
+    try:
+        assert scan(b"can")[1]
+    finally:
+        must_probe.reset(token)
+
+
+def test_crash_on_one_photo_is_no_outage(scan, monkeypatch):
+    monkeypatch.setitem(SEEN, b"odd", Recognition(METAL, "no such item"))
+    with pytest.raises(StepFailed, match="status 500") as failure:
+        scan(b"odd")
+    assert failure.value.decision.action is Action.RETRY
 
 
 @pytest.mark.parametrize(("wait_seconds", "taken"), [(30, 3), (0.1, 1)], ids=["too many", "too long"])

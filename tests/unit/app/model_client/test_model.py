@@ -19,9 +19,11 @@ import pytest
 from pydantic import BaseModel, ConfigDict
 
 from app.model_client import transport
-from app.model_client.chat import MISCONFIGURED, ModelClient
+from app.model_client._availability import MISCONFIGURED
+from app.model_client.chat import ModelClient
 from app.model_client.errors import (
     FAIL,
+    INTERRUPTED,
     RETRY,
     UNREACHABLE,
     Action,
@@ -180,17 +182,12 @@ def test_structured_response_is_parsed(server: FakeModelServer) -> None:
 @pytest.mark.parametrize(
     "behaviour",
     [
-        pytest.param(respond_with(500, b"{}"), id="500"),
-        pytest.param(respond_with(408, b"{}"), id="408"),
-        *(pytest.param(respond_with(status, b"{}"), id=str(status)) for status in (418, 423, 424, 451, 498, 499)),
         pytest.param(
             respond_with(
                 400, error(message="Timeout while downloading https://example.com/a.jpg", code="invalid_value")
             ),
             id="the picture's download took too long",
         ),
-        pytest.param(respond_with(200, b"<html>"), id="no JSON"),
-        pytest.param(respond_with(200, b'{"choices": []}'), id="no completion"),
         pytest.param(respond_with(200, completion(None)), id="no content"),
         pytest.param(respond_with(200, completion("I would say: hello")), id="no JSON in the content"),
         pytest.param(respond_with(200, completion('{"wrong": 1}')), id="another form"),
@@ -201,6 +198,30 @@ def test_invalid_response_is_retryable(server: FakeModelServer, behaviour: Behav
     server.behaviour = behaviour
     assert failure(server.url).decision == RETRY
     assert len(server.requests) == 1, "the client retried, although the task does that"
+
+
+UNKNOWN_ERRORS = [
+    *(pytest.param(respond_with(status, b"{}"), id=str(status)) for status in (408, 418, 424, 451, 498, 500, 507)),
+    pytest.param(respond_with(500, error(message="EngineCore encountered an issue.")), id="vLLM has crashed"),
+    pytest.param(respond_with(200, b"<html>"), id="no JSON"),
+    pytest.param(respond_with(200, b'{"choices": []}'), id="no completion"),
+    pytest.param(respond_with(200, error(code=500)), id="error within 200"),
+    pytest.param(lambda request: request.wfile.write(b"Hello\r\n"), id="no HTTP"),
+]
+
+
+@pytest.mark.parametrize("behaviour", UNKNOWN_ERRORS)
+def test_unknown_error_for_everybody_is_an_outage(server: FakeModelServer, behaviour: Behaviour) -> None:
+    server.behaviour = behaviour
+    assert failure(server.url).decision == INTERRUPTED
+
+
+@pytest.mark.parametrize("behaviour", [*UNKNOWN_ERRORS, pytest.param(respond_with(400, b"{}"), id="400")])
+def test_unknown_error_for_one_photo_is_retryable(server: FakeModelServer, behaviour: Behaviour) -> None:
+    answer = respond_with(200, completion('{"ok": true}'))
+    server.behaviour = lambda request: (behaviour if UPLOAD in str(server.requests[-1]) else answer)(request)
+    assert failure(server.url).decision.action is Action.RETRY
+    assert len(server.requests) == 2
 
 
 @pytest.mark.parametrize("behaviour", [pytest.param(hanging, id="hangs"), pytest.param(dripping, id="drips")])
@@ -220,6 +241,11 @@ def test_call_has_total_timeout(server: FakeModelServer, behaviour: Behaviour) -
         pytest.param(respond_with(403, error(message="Your input was flagged")), id="flagged"),
         pytest.param(respond_with(200, completion(None, refusal="no")), id="refusal"),
         pytest.param(respond_with(200, completion("", finish_reason="content_filter")), id="filtered answer"),
+        pytest.param(respond_with(200, b'{"choices": [{"finish_reason": "content_filter"}]}'), id="no message"),
+        pytest.param(
+            respond_with(200, b'{"choices": [{"message": null, "finish_reason": "content_filter: OTHER"}]}'),
+            id="filter with a reason",
+        ),
     ],
 )
 def test_rejected_call_is_not_retried(server: FakeModelServer, behaviour: Behaviour) -> None:
@@ -437,11 +463,11 @@ def test_environment_proxy_is_used(server: FakeModelServer, monkeypatch: pytest.
         (400, error(message="No timeout while downloading", code="invalid_image_url"), Cause.INPUT),
         (400, error(message="Timeout while downloading it", code="invalid_image_url"), Cause.OTHER),
         (400, error(param="response_format", code="json_validate_failed"), Cause.OTHER),
-        (400, error(message="Bad: {'input': {'response_format': 1}}"), Cause.OTHER),
+        (400, error(message="Bad: {'input': {'response_format': 1}}"), Cause.UNREACHABLE),
         (429, error(message="Too many calls with this API key"), Cause.BUSY),
         (200, error(code=502, message="The image service is down"), Cause.UNREACHABLE),
-        (400, b"{}", Cause.OTHER),
-        pytest.param(400, b"[" * 100_000, Cause.OTHER, id="deep"),
+        (400, b"{}", Cause.UNREACHABLE),
+        pytest.param(400, b"[" * 100_000, Cause.UNREACHABLE, id="deep"),
     ],
 )
 def test_provider_errors_are_classified(server: FakeModelServer, status: int, body: bytes, meaning: Cause) -> None:
@@ -506,7 +532,7 @@ def test_uploads_do_not_clear_image_url_alert(
         assert alert_after_a_refusal_and_an_answer_to(UPLOAD) == 1
         assert alert_after_a_refusal_and_an_answer_to(ADDRESS) == 0
         assert caplog.text.count("cannot be used") == 1
-        monkeypatch.setattr("app.model_client.chat._WAITING_SECONDS", 0)
+        monkeypatch.setattr("app.model_client._availability._WAITING_SECONDS", 0)
         assert alert_after_a_refusal_and_an_answer_to(UPLOAD) == 0
 
 
@@ -523,6 +549,12 @@ def test_uploads_do_not_clear_image_url_alert(
 def test_json_is_extracted_from_wrapped_response(server: FakeModelServer, content: object) -> None:
     server.behaviour = respond_with(200, completion(content, error=None))
     assert call_model(server.url) == Reply(text="hello")
+
+
+@pytest.mark.parametrize("end", ["stop", "length"])
+def test_line_break_within_a_string_is_accepted(server: FakeModelServer, end: str) -> None:
+    server.behaviour = respond_with(200, completion('{"text": "안녕\n\thello"}', finish_reason=end))
+    assert call_model(server.url) == Reply(text="안녕\n\thello")
 
 
 @pytest.mark.parametrize("ending", ["", "/", "//", "/chat/completions", "/chat/completions/"])

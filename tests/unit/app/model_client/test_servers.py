@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Callable, Mapping
-from contextlib import closing
+from contextlib import closing, suppress
 from types import SimpleNamespace
 from typing import Any
 
@@ -11,7 +11,7 @@ from prometheus_client import REGISTRY
 from pydantic import BaseModel, ValidationError
 
 from app import clients
-from app.model_client import chat, transport
+from app.model_client import _availability, chat, transport
 from app.model_client.chat import ModelClient
 from app.model_client.errors import (
     RETRY,
@@ -176,7 +176,7 @@ def test_tokens_of_unusable_answers_are_counted_too(endpoint: Endpoint) -> None:
 
 @pytest.mark.parametrize(
     "outage",
-    [ConnectionRefusedError(), ConnectionResetError(), refusal(503, "Loading model"), refusal(502, "Bad Gateway")],
+    [ConnectionRefusedError(), ConnectionResetError(), *(refusal(status, "") for status in (400, 500, 502, 503))],
 )
 def test_restart_makes_scans_wait_and_only_a_long_outage_alerts(
     endpoint: Endpoint, outage: Response | Exception, monkeypatch: pytest.MonkeyPatch
@@ -187,7 +187,7 @@ def test_restart_makes_scans_wait_and_only_a_long_outage_alerts(
     client = connect()
     endpoint.always(outage)
     for now, alert in ((0, 0), (60, 0), (1000, 0), (1130, 1)):
-        monkeypatch.setattr(chat, "time", SimpleNamespace(monotonic=lambda now=now: now))
+        monkeypatch.setattr(_availability, "time", SimpleNamespace(monotonic=lambda now=now: now))
         with pytest.raises(CallFailed) as failure:
             ask(client)
         assert (failure.value.decision.delay_seconds > 0, read_alert()) == (True, alert)
@@ -200,7 +200,11 @@ def list_forms(endpoint: Endpoint) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    "outage", [refusal(502, ""), refusal(429, ""), transport.ConnectionLost(), ConnectionRefusedError(), TimeoutError()]
+    "outage",
+    [
+        *(refusal(status, "") for status in (408, 429, 500, 502)),
+        *(transport.ConnectionLost(), ConnectionRefusedError(), TimeoutError()),
+    ],
 )
 def test_failed_probe_holds_the_request_back_for_free(endpoint: Endpoint, outage: Response | Exception) -> None:
     endpoint.always(outage)
@@ -210,7 +214,7 @@ def test_failed_probe_holds_the_request_back_for_free(endpoint: Endpoint, outage
     assert failure.value.decision.action is Action.HOLD
 
 
-@pytest.mark.parametrize("response", [answer("OK"), refusal(400, "No image."), refusal(404, ""), refusal(500, "")])
+@pytest.mark.parametrize("response", [answer("OK"), refusal(400, "No image."), refusal(404, ""), refusal(400, "")])
 def test_any_other_response_to_a_probe_lets_the_request_through(endpoint: Endpoint, response: Response) -> None:
     endpoint.respond = lambda request: response if request["messages"] else answer(HELLO)
     assert connect().complete(model="m", name="said", messages=[], answer=Reply, probe=True).text == "hello"
@@ -225,6 +229,65 @@ def test_probe_and_call_each_get_the_whole_timeout(endpoint: Endpoint, clock, mo
     endpoint.respond = respond_slowly
     connect().complete(model="m", name="said", messages=[], answer=Reply, probe=True)
     assert endpoint.deadlines == [30, 50]
+
+
+def test_two_probes_share_one_timeout(endpoint: Endpoint, clock, monkeypatch: pytest.MonkeyPatch) -> None:
+    def respond_slowly(request: Json) -> Response:
+        clock.now += 20
+        return answer(HELLO) if request["messages"] else refusal(500, "")
+
+    monkeypatch.setattr(chat, "time", SimpleNamespace(monotonic=clock))
+    endpoint.respond = respond_slowly
+    with pytest.raises(CallFailed):
+        connect().complete(model="m", name="said", messages=[], answer=Reply, probe=True)
+    assert endpoint.deadlines == [30, 50, 60]
+
+
+NO_BUDGET = refusal(400, "Budget has been exceeded!", type="budget_exceeded")
+
+
+@pytest.mark.parametrize(
+    ("call", "probe", "action"),
+    [
+        (NO_BUDGET, NO_BUDGET, Action.WAIT),
+        (refusal(400, "Too long", code="context_length_exceeded"), refusal(400, "Too short"), Action.RETRY),
+        (refusal(500, ""), refusal(400, ""), Action.RETRY),
+        (refusal(500, ""), refusal(400, "Unknown form", param="response_format"), Action.RETRY),
+        (refusal(500, ""), refusal(408, ""), Action.INTERRUPT),
+        (refusal(500, ""), refusal(503, ""), Action.INTERRUPT),
+        (refusal(500, ""), refusal(429, ""), Action.INTERRUPT),
+    ],
+)
+def test_probe_decides_about_an_unknown_error(
+    endpoint: Endpoint, call: Response, probe: Response, action: Action
+) -> None:
+    endpoint.respond = lambda request: probe if request["messages"] else call
+    with pytest.raises(CallFailed) as failure:
+        connect().complete(model="m", name="said", messages=[], answer=Reply)
+    assert failure.value.decision.action is action
+
+
+def test_only_answers_and_waits_are_counted(endpoint: Endpoint) -> None:
+    for response in (answer(HELLO), answer("nonsense"), refusal(413, ""), refusal(429, ""), TimeoutError(), NO_BUDGET):
+        endpoint.always(response)
+        with suppress(CallFailed):
+            ask(connect(), "watched")
+    labels = [{"model": "watched", "outcome": outcome} for outcome in ("answered", "unavailable")]
+    assert [REGISTRY.get_sample_value("scan_model_calls_total", label) for label in labels] == [2, 3]
+
+
+def test_busy_model_is_logged_each_minute_without_an_answer(
+    endpoint: Endpoint, clock, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(_availability, "time", SimpleNamespace(monotonic=clock))
+    client = connect()
+    busy = refusal(429, "The quota is 0.")
+    for response in (*[busy] * 3, answer(HELLO), *[busy] * 9):
+        endpoint.always(response)
+        with suppress(CallFailed):
+            ask(client)
+        clock.now += 15
+    assert caplog.messages == ["the model m answers no calls of this worker: status 429: The quota is 0."] * 2
 
 
 def test_refused_probe_does_not_clear_the_alarm(endpoint: Endpoint, caplog: pytest.LogCaptureFixture) -> None:

@@ -100,6 +100,10 @@ def certificate(days: int, **labels: str) -> dict[str, str]:
     return series("certmanager_certificate_expiration_timestamp_seconds", f"{days * 86400}x90", **labels)
 
 
+def model_calls(outcome: str, values: str, pod: str = "a", model: str = "eyes") -> dict[str, str]:
+    return series("scan_model_calls_total", values, outcome=outcome, pod=pod, model=model)
+
+
 def retries(total: str, ready: str = "0x80", unacked: str = "0x80") -> list[dict[str, str]]:
     return [queue(RUNG, total), queue(RUNG, ready, "_ready"), queue(RUNG, unacked, "_unacked")]
 
@@ -221,6 +225,38 @@ CASES = {
         given=[series("scan_model_misconfigured", "0x5 1x5 0x10", cause="key", pod=pod) for pod in "ab"],
         silent=[4, 12],
         fires=[6],
+    ),
+    "a quota of 0 for one of two models": AlertCase(
+        alert="ModelNotAnswering",
+        given=[
+            model_calls("unavailable", "0x19 1+5x39 200x40"),
+            model_calls("answered", "0+1x19 20x39 21+1x40"),
+            model_calls("answered", "0+1x100", model="mouth"),
+        ],
+        sample_interval="15s",
+        silent=[9, 16],
+        fires=[11, 14],
+    ),
+    "one scan that is told to wait for three minutes each time": AlertCase(
+        alert="ModelNotAnswering",
+        given=[model_calls("unavailable", " ".join(f"{count}x11" for count in range(7)))],
+        sample_interval="15s",
+        fires=range(8, 20),
+    ),
+    "a saturated model that answers one worker every four minutes": AlertCase(
+        alert="ModelNotAnswering",
+        given=[
+            *(model_calls("unavailable", "0+50x80", pod) for pod in "ab"),
+            model_calls("answered", " ".join(f"{count}x15" for count in range(5))),
+        ],
+        sample_interval="15s",
+        silent=range(20),
+    ),
+    "one refusal on a quiet day": AlertCase(
+        alert="ModelNotAnswering",
+        given=[model_calls("unavailable", "0x4 1x80")],
+        sample_interval="15s",
+        silent=range(20),
     ),
     "eleven failures a minute": AlertCase(
         alert="TasksFail",
