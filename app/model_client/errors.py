@@ -62,6 +62,7 @@ FAIL = Decision(Action.FAIL, Cause.INPUT)
 BUSY = Decision(Action.WAIT, Cause.BUSY, 15)
 UNREACHABLE = Decision(Action.WAIT, Cause.UNREACHABLE, 15)
 INTERRUPTED = Decision(Action.INTERRUPT, Cause.UNREACHABLE, 15)
+_NOT_READY = Decision(Action.WAIT, Cause.NOT_READY, 15)
 
 MISCONFIGURATIONS = {
     Cause.KEY: "the API key is not valid",
@@ -187,7 +188,7 @@ _TABLE = (
     _Row({407, 521, 522, 523, 525, 526, 530}, UNREACHABLE),
     # With 402, running calls hold the remaining credit.
     _Row({402, 503}, BUSY, _has_retry_after),
-    _Row({503}, UNREACHABLE._replace(cause=Cause.NOT_READY)),
+    _Row({503}, _NOT_READY),
     _Row(_BAD_REQUEST, RETRY, _only_looks_permanent),
     _Row({413, 415}, FAIL),
     _Row({403}, FAIL, lambda error: error.mentions("flagged", "guardrail", "violates usage")),
@@ -209,7 +210,7 @@ _TABLE = (
     _Row({*range(300, 400), 404, 405, 410, 421, 426}, _await_repair(Cause.ADDRESS)),
     _Row({429, 529}, BUSY),
     _Row({*_BAD_REQUEST, *_5XX}, BUSY._replace(action=Action.INTERRUPT), _has_retry_after),
-    _Row(_4XX, BUSY, _has_retry_after),
+    _Row(_4XX, _NOT_READY, _has_retry_after),
     _Row({400, 422}, UNKNOWN_REFUSAL),
 )
 

@@ -342,6 +342,12 @@ def test_retry_after_seconds_are_parsed(server: FakeModelServer, message: str, s
     assert busy.value.decision.delay_seconds == seconds
 
 
+@pytest.mark.parametrize(("status", "cause"), [(429, Cause.BUSY), (424, Cause.NOT_READY), (498, Cause.NOT_READY)])
+def test_retry_after_makes_no_unknown_status_a_rate_limit(server: FakeModelServer, status: int, cause: Cause) -> None:
+    server.behaviour = respond_with(status, b"{}", Retry_After="20")
+    assert failure(server.url).decision == (Action.WAIT, cause, 20)
+
+
 def test_retry_after_date_is_parsed(server: FakeModelServer) -> None:
     server.behaviour = respond_with(503, b"{}", Retry_After=formatdate(time.time() + 60, usegmt=True))
     with pytest.raises(CallFailed) as busy:
