@@ -209,7 +209,7 @@ def test_unreadable_or_oversized_photo_is_rejected(tmp_path: Path) -> None:
 def test_doctor_patterns_match_app_messages() -> None:
     for cause in MISCONFIGURATIONS.keys() - {Cause.IMAGE_URL}:
         assert sum(words in refusal(cause) for words in trial.MODEL_REMEDIES) == 1, cause
-    client = (Path(trial.__file__).parents[3] / "app" / "model_client" / "chat.py").read_text()
+    client = "".join(file.read_text() for file in Path(trial.__file__).parents[3].glob("app/model_client/*.py"))
     assert all(words in client for words in (trial.REFUSES, trial.ANSWERS_AGAIN, *trial.NO_CONNECTION))
     names = {str(step): queue.partition(".")[2] for queue, step in STEP_OF_QUEUE.items()}
     assert {step: step for step in names} | trial.STEPS == names
