@@ -15,7 +15,9 @@ NO_WASTE_PROMPTS = (
 UNKNOWN_PROMPTS = ("an aircraft, ship or train", "a building", "industrial machinery", "a logo or symbol")
 """Man-made things that a household does not dispose of. The model answers that it is unsure."""
 
-ITEM_PROMPTS: dict[str, Item] = {prompt: item for item in ITEMS.values() for prompt in item.looks or [item.name.en]}
+ITEM_PROMPTS: dict[str, Item] = {
+    prompt: item for item in ITEMS.values() if item.prior != "never" for prompt in item.looks or [item.name.en]
+}
 
 CANDIDATES = (*ITEM_PROMPTS, *NO_WASTE_PROMPTS, *UNKNOWN_PROMPTS)
 """The prompts that compete for a photo."""

@@ -12,6 +12,7 @@ from pydantic import BaseModel, Field
 
 from app.rules import _search, rule_name
 from app.rules._conditions import SPECIAL_RULES
+from app.rules._search.conditions import find_method
 from app.rules._search.phrases import choose_name
 from app.rules.catalogue import (
     CASES,
@@ -76,7 +77,8 @@ class MatchedCase(ConditionalAdvice):
 
 class ItemMatch(ItemSummary):
     exact: bool = Field(description="False if the item is only a guess, because the query is not one of its names.")
-    warnings: list[str] = Field(description="The item's dangers. Show them with its name.")
+    emergency: bool = Field(default=False, description="Whether the advice is for an emergency. Show it at once.")
+    warnings: list[str] = Field(description="The dangers of the item and of the query. Show them with its name.")
     case: MatchedCase | None = Field(description='The case that a word of the query, such as "leaking", refers to.')
 
 
@@ -85,6 +87,9 @@ class Advice(BaseModel):
     name: str | None = Field(description="The item's display name, or null if the item was not identified.")
     rule: str | None = Field(description="The rule's identifier, or null if no rule applies.")
     category: str | None = Field(description="Where the thing goes. This is usually the rule's display name.")
+    emergency: bool = Field(
+        default=False, description="Whether the steps are about getting to safety. Show them before anything else."
+    )
     disposal_steps: list[str] = Field(description="The steps that apply to this thing, in order.")
     cases: list[ConditionalAdvice] = Field(description="Advice that applies only under a condition.")
     warnings: list[str] = Field(description="Dangers of the thing, or of what it may be.")
@@ -202,6 +207,7 @@ def advice_for_scan(
         name=choose_name(item, name or "", language) if item else None,
         rule=rule,
         category=method.category.to(language) if method else None,
+        emergency=method is not None and method.is_emergency,
         disposal_steps=_list_safe_steps(method, thing, warnings, language) if method else [],
         cases=cases,
         warnings=[WARNINGS[id].text.to(language) for id in warnings],
@@ -212,7 +218,7 @@ def advice_for_scan(
 
 def list_disposal_steps(method: Method, language: Language) -> list[str]:
     """Returns all steps of a method, in order."""
-    return [step.to(language) for step in (*method.prepare, *(method.hand_in or RULES[method.rule].hand_in))]
+    return [step.to(language) for step in method.steps]
 
 
 def join_alternatives(items: Iterable[Item], language: Language) -> str:
@@ -238,6 +244,7 @@ def _replace_steps(advice: Advice, method: Method, language: Language) -> Advice
     warnings = [WARNINGS[id].text.to(language) for id in method.warnings]
     replaced = {
         "category": method.category.to(language),
+        "emergency": method.is_emergency,
         "disposal_steps": list_disposal_steps(method, language),
         "cases": _describe_cases(method.cases, language),
         "warnings": list(dict.fromkeys(advice.warnings + warnings)),
@@ -250,14 +257,15 @@ def _describe_match(match: _search.Match, language: Language, name: str | None =
     """The result is shared between callers: do not change it."""
     item = match.item
     case = CASES[match.case] if match.case else None
-    method = METHODS[case.method if case and case.method else item.method]
+    method = find_method(item, match.case)
     return ItemMatch(
         item=item.id,
         name=name or item.label(language),
         rule=item.rule,
         category=method.category.to(language),
         exact=match.exact,
-        warnings=[WARNINGS[id].text.to(language) for id in dict.fromkeys(item.all_warnings + method.warnings)],
+        emergency=method.is_emergency,
+        warnings=[WARNINGS[id].text.to(language) for id in match.list_warnings()],
         case=_describe_matched_case(item, case, language) if case else None,
     )
 

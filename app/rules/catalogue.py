@@ -59,6 +59,8 @@ class Method(_Entry):
     rule: str
     label: Text | None = None
     """Replaces the rule's display name, if that would point to another bin than the steps do."""
+    is_emergency: bool = False
+    """Whether the steps are about getting to safety, and not about disposal."""
     prepare: tuple[Text, ...] = ()
     risky_steps: tuple[int, ...] = ()
     """The positions in ``prepare``, from 1, of the steps that could hurt if the thing is something else."""
@@ -70,6 +72,10 @@ class Method(_Entry):
     @property
     def category(self) -> Text:
         return self.label or RULES[self.rule].name
+
+    @property
+    def steps(self) -> tuple[Text, ...]:
+        return (*self.prepare, *(self.hand_in or RULES[self.rule].hand_in))
 
 
 class Rule(_Entry):
@@ -98,8 +104,11 @@ class Item(_Entry):
     """English descriptions that the built-in model compares with photos. The default is the English name."""
     also: tuple[str, ...] = ()
     """More names, in either language, for things with the same dangers and steps. Spacing and plurals do not matter."""
-    prior: Literal["high", "normal", "low"] = "normal"
-    """Use "high" for everyday waste, and "low" for an item that is often in the background or resembles many things."""
+    prior: Literal["high", "normal", "low", "never"] = "normal"
+    """Use "high" for everyday waste, and "low" for an item that is often in the background or resembles many things.
+
+    An item with "never" stands for any thing with a certain danger. Neither a photo nor a part of its name suggests it.
+    """
     cases: tuple[str, ...] = ()
     """Added to the method's cases."""
     warnings: tuple[str, ...] = ()

@@ -9,13 +9,23 @@ from typing import NamedTuple
 
 from app.rules import NO_WASTE_TAG, UNSURE_TAG
 from app.rules._conditions import CONDITIONS, MATERIAL_RULES, SPECIAL_RULES, Insufficiency
-from app.rules._search import extract_name, find_conditions, select_case, strip_purposes
+from app.rules._search import extract_name
 from app.rules._search.compounds import APPLIANCES, BATTERIES, BLADE_METHOD, HAZARDOUS, MATERIALS, split_known
+from app.rules._search.conditions import (
+    Override,
+    find_conditions,
+    find_override,
+    rank_method,
+    select_case,
+    strip_purposes,
+)
 from app.rules._search.names import find_exact_matches
 from app.rules._search.phrases import Reading, read_name
 from app.rules._search.text import normalize_text, split_units
 from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, WARNINGS, Item, Language, Method, Text
+from app.runtime.caching import cache
 
+_GENERAL = "일반종량제폐기물"
 _CLEAR_PET = "재활용폐기물_무색페트병"
 _NOT_CLEAR_PET_TAGS = frozenset({"색깔_있음", "기름때_있음"})
 _DOUBT_TAGS = frozenset({UNSURE_TAG, "용도_불분명"})
@@ -80,12 +90,19 @@ def identify(rule: str | None, name: str | None, tags: Sequence[str]) -> Identif
     is_sure = reading.is_exact and not all_tags & _DOUBT_TAGS
     item = next((item for item in items if item.rule == rule and (is_sure or not _adds_risky_steps(item))), None)
     others = [] if item else items
-    suspects = {other.id: other for other in (*others, *reading.dangers) if other is not item}
+    # A damaged button cell can still be swallowed.
+    intact = [other for other in reading.items[:1] if item and other.method in replacements and other.rule == rule]
+    suspects = {other.id: other for other in (*others, *intact, *reading.dangers) if other is not item}
     dangers = tuple(other for other in suspects.values() if other.all_warnings)
+    own = item or _describe_unknown_thing(rule)
+    override = find_override(find_conditions(normalize_text(name)), item or next(iter(items), own), own.all_cases)
+    replacing = override if override and rule and override.outranks(own) else None
+    if override and not replacing:
+        dangers += (override.item,)
     mistakes = [other for other in others if rule in SPECIAL_RULES and other.id in RULES[rule].not_these]
     excluded = tuple(other for other in dict.fromkeys((*dangers, *mistakes)) if _is_excluded(other, rule))
     damaged = tuple(danger for danger in dangers if danger in replacements.values())
-    safer_steps = _find_safer_steps(rule, item, name, all_tags) if rule else None
+    safer_steps = _find_safer_steps(rule, own, name, all_tags, replacing) if rule else None
     return Identification(item, dangers, excluded, damaged, all_tags, safer_steps)
 
 
@@ -108,13 +125,28 @@ def _list_reported_insufficiencies(rule: str, tags: frozenset[str]) -> list[Insu
     return [entry for entry in CONDITIONS.insufficiencies if entry.applies_under(rule) and entry.tags & tags]
 
 
-def _find_safer_steps(rule: str, item: Item | None, name: str, tags: frozenset[str]) -> SaferSteps | None:
-    """Returns the steps for a dangerous condition: those of a case that the thing has, or else those for a tag."""
-    cases = item.all_cases if item else METHODS[RULES[rule].default_method].cases
-    described = select_case(find_conditions(normalize_text(name), tags), cases)
+@cache
+def _describe_unknown_thing(rule: str | None) -> Item:
+    """Returns an item that has only what all things of the rule have."""
+    entry = RULES[rule or _GENERAL]
+    return Item(id=entry.id, method=entry.default_method, name=entry.name)
+
+
+def _find_safer_steps(
+    rule: str, thing: Item, name: str, tags: frozenset[str], override: Override | None
+) -> SaferSteps | None:
+    """Returns the most urgent steps for a dangerous condition: those of a case, of a tag or of a word in the name."""
+    described = select_case(find_conditions(normalize_text(name), tags), thing.all_cases)
     options = [(CASES[described].method, CASES[described].then)] if described else []
     options += [(entry.method, entry.text) for entry in _list_reported_insufficiencies(rule, tags)]
-    return next((SaferSteps(METHODS[method], summary) for method, summary in options if method), None)
+    steps = [SaferSteps(METHODS[method], text) for method, text in options if method and method != thing.method]
+    if override:
+        steps.append(SaferSteps(override.method, _join_steps(override.method)))
+    return min(steps, key=lambda option: rank_method(option.method), default=None)
+
+
+def _join_steps(method: Method) -> Text:
+    return Text(" ".join(step.ko for step in method.steps), " ".join(step.en for step in method.steps))
 
 
 def _is_known_mistake(item: Item, rule: str | None, reading: Reading, name: str, tags: frozenset[str]) -> bool:

@@ -2,15 +2,27 @@
 
 import re
 import unicodedata
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
+from functools import lru_cache
 from typing import NamedTuple
 
 from app.rules._search import compounds, names
-from app.rules._search.text import normalize_text
+from app.rules._search.conditions import (
+    ends_with_feature,
+    find_conditions,
+    find_method,
+    find_override,
+    select_case,
+    strip_conditions,
+)
+from app.rules._search.text import normalize_text, split_units
 from app.rules._search.vocabulary import VOCABULARY, Condition
-from app.rules.catalogue import CASES, ITEMS, Item
+from app.rules.catalogue import ITEMS, Item
 
 _QUERY_CHARACTERS = 100
+_LONGEST_DESCRIPTION = 5
+"""The maximum number of words that can follow a name."""
+_UNKNOWN_THING = ITEMS["unrecyclable-object"]
 _QUALIFIER = re.compile(r"\(.*?(?:\)|$)| - .*")
 _PREPOSITION = re.compile(r"^(.+?) (?:made of|of|for|from|with|without|in) (.+)$")
 
@@ -21,6 +33,13 @@ class Match(NamedTuple):
     """Whether the query is a name of the item. Any other match is a guess."""
     case: str | None = None
     """The id of the item's case that the query describes."""
+    warnings: tuple[str, ...] = ()
+    """The ids of more dangers that the query names."""
+
+    def list_warnings(self) -> list[str]:
+        """Returns the ids of the warnings for the item, its case and the query."""
+        of_case = find_method(self.item, self.case).warnings
+        return list(dict.fromkeys((*self.item.all_warnings, *of_case, *self.warnings)))
 
 
 def find_matching_items(query: str) -> list[Match]:
@@ -43,38 +62,41 @@ def find_matching_items(query: str) -> list[Match]:
     for item in {item.id: item for item in exact + guesses}.values():
         match = _apply_conditions(Match(item, exact=item.id in exact_ids), conditions)
         matches.setdefault(match.item.id, match)
-    return list(matches.values())
+    return _apply_override(list(matches.values()), conditions)
 
 
+@lru_cache(maxsize=1024)
 def extract_name(query: str) -> str:
     """Returns the name with its head last: "can of paint" and "can (paint)" give "paint can"."""
     qualifiers = _strip_noise_words(" ".join(_QUALIFIER.findall(query)))
     name = _PREPOSITION.sub(r"\2 \1", _strip_noise_words(_QUALIFIER.sub(" ", query)))
-    return f"{qualifiers} {name}".strip()
-
-
-def strip_purposes(text: str) -> str:
-    """Returns the words of normalized text that describe the thing itself."""
-    return VOCABULARY.purposes.sub(" ", text).strip()
-
-
-def find_conditions(text: str, tags: Iterable[str] = ()) -> list[Condition]:
-    """Returns the states of a thing that its normalized name or its situation tags report."""
-    own_words, reported = strip_purposes(text), set(tags)
-    return [entry for entry in VOCABULARY.conditions if entry.words.search(own_words) or reported & set(entry.tags)]
-
-
-def select_case(conditions: Sequence[Condition], cases: Sequence[str]) -> str | None:
-    """Returns the one of the cases that the conditions describe. A dangerous case comes before any other."""
-    described = [case for condition in conditions for case in condition.cases if case in cases]
-    return min(described, key=lambda case: CASES[case].method is None, default=None)
+    return f"{qualifiers} {_move_description_first(name)}".strip()
 
 
 def _strip_noise_words(query: str) -> str:
-    text = normalize_text(query)
-    for pattern in (*(condition.words for condition in VOCABULARY.conditions), *VOCABULARY.noise):
+    if not query:
+        return ""
+    text = strip_conditions(normalize_text(query))
+    for pattern in VOCABULARY.noise:
         text = pattern.sub(" ", text)
     return " ".join(text.split())
+
+
+def _move_description_first(name: str) -> str:
+    """Turns 컵 유리로 된 거 (a cup, one made of glass) and "candle LED" into the usual word order."""
+    described = VOCABULARY.pronouns.sub("", name).strip()
+    has_pronoun = described != name
+    if not has_pronoun and not ends_with_feature(name):
+        return name
+    words = described.split()
+    for length in range(len(words) - (not has_pronoun), 0, -1)[:_LONGEST_DESCRIPTION]:
+        thing = " ".join(words[:length])
+        for form in (thing, VOCABULARY.affixes.sub("", thing)):
+            _, heads = compounds.find_head(split_units(form), {split_units(words[length - 1])})
+            # An "aquarium LED" is a lamp.
+            if heads and (has_pronoun or heads[0].rule not in compounds.APPLIANCES_AND_FURNITURE):
+                return " ".join((*words[length:], form))
+    return described
 
 
 def _find_longer_names(name: str) -> list[Item]:
@@ -91,4 +113,19 @@ def _guess_items(text: str, name: str, stem: str) -> list[Item]:
 def _apply_conditions(match: Match, conditions: Sequence[Condition]) -> Match:
     method = match.item.method
     item = next((ITEMS[entry.instead[method]] for entry in conditions if method in entry.instead), match.item)
-    return Match(item, match.exact, select_case(conditions, item.all_cases))
+    # A damaged button cell can still be swallowed.
+    warnings = () if item is match.item else match.item.all_warnings
+    return Match(item, match.exact, select_case(conditions, item.all_cases), warnings)
+
+
+def _apply_override(matches: list[Match], conditions: Sequence[Condition]) -> list[Match]:
+    """Lets a danger decide if the best match does not allow for it. All matches are then guesses."""
+    best = matches[0] if matches else Match(_UNKNOWN_THING, exact=False)
+    override = find_override(conditions, best.item, best.item.all_cases)
+    if override is None:
+        return matches
+    guesses = [match._replace(exact=False) for match in matches if match.item is not override.item]
+    position = 0 if override.outranks(best.item, best.case) else 1
+    guesses.insert(position, Match(override.item, exact=False, case=override.case))
+    warnings = (*best.list_warnings(), *override.item.all_warnings)
+    return [guesses[0]._replace(warnings=warnings), *guesses[1:]]

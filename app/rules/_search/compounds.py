@@ -20,6 +20,10 @@ _HAZARDS = {
     for replaced in group
 }
 _MODIFIERS = {*MATERIALS, *(word for word, _ in _HAZARDS)}
+_DOSE_FORMS = [split_units(word) for word in VOCABULARY.doses.forms]
+_MEDICINAL = {split_units(word) for word in VOCABULARY.doses.medicinal}
+_USES = {split_units(word): ITEMS[item] for item, words in VOCABULARY.doses.uses.items() for word in words}
+_DOSE_MODIFIERS = {*_MEDICINAL, *_USES}
 _CONTAINERS = {split_units(word) for word in VOCABULARY.containers}
 _PACKAGING = frozenset(f"재활용폐기물_{kind}" for kind in ("플라스틱류", "무색페트병", "유리병", "발포합성수지"))
 _LONGEST_NAME = 10
@@ -29,8 +33,8 @@ HAZARDOUS = "생활계유해폐기물"
 BATTERIES = "재활용폐기물_전지"
 APPLIANCES = "재활용폐기물_전기전자제품"
 BLADE_METHOD = "blade"
-_APPLIANCES_AND_FURNITURE = frozenset({APPLIANCES, "대형폐기물"})
-_ANY_MATERIAL = _APPLIANCES_AND_FURNITURE | {"재활용폐기물_조명제품", "공사장생활폐기물", "음식물류폐기물"}
+APPLIANCES_AND_FURNITURE = frozenset({APPLIANCES, "대형폐기물"})
+_ANY_MATERIAL = APPLIANCES_AND_FURNITURE | {"재활용폐기물_조명제품", "공사장생활폐기물", "음식물류폐기물"}
 """The rules that apply to their items regardless of the material."""
 
 
@@ -38,6 +42,8 @@ def guess_items_from_compound(text: str) -> list[Item]:
     """Returns the items that the head of normalized text suggests, and the dangerous items that the text mentions."""
     units = split_units(text)
     words = {split_units(word) for word in text.split()}
+    if chemical := find_dosed_chemical(units, words):
+        return [chemical]
     start, items = find_head(units, words)
     modifiers = split_known(units[:start], words)
     dangers = [item for item in _look_up_items(modifiers) if is_dangerous_content(item)]
@@ -51,6 +57,27 @@ def guess_items_from_compound(text: str) -> list[Item]:
         items = [item for item in _look_up_items(modifiers) if item.rule in _PACKAGING] + items
     items = find_items_of_material(items[0], units[start:], modifiers) + items
     return dangers + items if dangers and _takes_precedence(dangers[0], items[0]) else items + dangers
+
+
+def find_dosed_chemical(units: Units, words: set[Units]) -> Item | None:
+    """Returns the chemical that a name such as "chlorine tablets" stands for."""
+    modifiers = _split_beside_dose_form(units, words)
+    if not _MEDICINAL.isdisjoint(modifiers):
+        return None
+    named = [item for item in _look_up_items(modifiers) if "chemical" in item.all_warnings]
+    # The items of other rules are containers or small amounts, such as the empty bleach bottle.
+    found = [item if item.rule == HAZARDOUS else ITEMS["chemicals"] for item in named]
+    return next(iter(found + [_USES[run] for run in modifiers if run in _USES]), None)
+
+
+def _split_beside_dose_form(units: Units, words: set[Units]) -> list[Units]:
+    """Returns the known words before a final form, or the head after a leading one: 정제 락스 (tablet bleach)."""
+    for form in _DOSE_FORMS:
+        if units[-len(form) :] == form and find_head(units, words)[0] >= len(units) - len(form):
+            return split_known(units[: -len(form)], words, _DOSE_MODIFIERS)
+        if units[: len(form)] == form:
+            return [run for run in split_known(units, words, _DOSE_MODIFIERS) if units[-len(run) :] == run]
+    return []
 
 
 def _look_up_items(runs: list[Units]) -> list[Item]:
@@ -75,13 +102,13 @@ def _splits_a_name(units: Units, start: int) -> bool:
     return is_compound and any(names.look_up_names(units[earlier:-1]) for earlier in range(start))
 
 
-def split_known(units: Units, words: set[Units]) -> list[Units]:
-    """Returns the known names and materials. The longest wins, so that 돈가스 (cutlet) does not mention 가스 (gas)."""
+def split_known(units: Units, words: set[Units], modifiers: set[Units] = _MODIFIERS) -> list[Units]:
+    """Returns the known names and modifiers. The longest wins, so that 돈가스 (cutlet) does not mention 가스 (gas)."""
     found = []
     rest = units
     while rest:
         runs = (rest[:length] for length in range(_LONGEST_NAME, 0, -1))
-        run = next((run for run in runs if run in _MODIFIERS or names.look_up_names(run)), ())
+        run = next((run for run in runs if run in modifiers or names.look_up_names(run)), ())
         if run == units or _is_meaningful(run, words):
             found.append(run)
         rest = rest[len(run) or 1 :]
@@ -129,4 +156,4 @@ def _takes_precedence(danger: Item, head: Item) -> bool:
         return danger.method == "needle" or danger.rule == BATTERIES
     if head.rule == danger.rule:
         return not head.all_warnings
-    return head.rule not in (*_APPLIANCES_AND_FURNITURE, HAZARDOUS)
+    return head.rule not in (*APPLIANCES_AND_FURNITURE, HAZARDOUS)

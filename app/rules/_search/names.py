@@ -81,6 +81,10 @@ def _list_item_names() -> list[Name]:
     return sorted(names, key=lambda name: (name.is_alias, name.item.prior != "high"))
 
 
+def _list_guessable_names() -> list[Name]:
+    return [name for name in _list_item_names() if name.item.prior != "never"]
+
+
 @cache
 def _names_by_key() -> dict[str, list[Name]]:
     return _group_by_key(("".join(name.units), name) for name in _list_item_names())
@@ -88,24 +92,26 @@ def _names_by_key() -> dict[str, list[Name]]:
 
 @cache
 def _names_by_last_unit() -> dict[str, list[Name]]:
-    return _group_by_key((name.units[-1], name) for name in _list_item_names())
+    return _group_by_key((name.units[-1], name) for name in _list_guessable_names())
 
 
 @cache
 def _keystrokes_by_first_key() -> dict[str, list[tuple[str, Item]]]:
-    return _index_completions((text_to_keystrokes(name.text), name.item) for name in _list_item_names())
+    return _index_completions((text_to_keystrokes(name.text), name.item) for name in _list_guessable_names())
 
 
 @cache
 def _initials_by_first_key() -> dict[str, list[tuple[str, Item]]]:
     return _index_completions(
-        (extract_initial_consonants(name.text), name.item) for name in _list_item_names() if not name.text.isascii()
+        (extract_initial_consonants(name.text), name.item)
+        for name in _list_guessable_names()
+        if not name.text.isascii()
     )
 
 
 @cache
 def _phrases_by_unit() -> dict[str, list[tuple[str, Item]]]:
-    phrases = [(name.units, name.item) for name in _list_item_names()]
+    phrases = [(name.units, name.item) for name in _list_guessable_names()]
     phrases += [(split_units(normalize_text(text)), item) for item in ITEMS.values() for text in item.looks]
     return _group_by_key((unit, (_pad_with_spaces(units), item)) for units, item in phrases for unit in units)
 

@@ -15,6 +15,7 @@ from pydantic import BaseModel
 
 from app.rules import _search
 from app.rules._search import compounds, names
+from app.rules._search.conditions import find_conditions
 from app.rules._search.text import Units, normalize_text, split_units
 from app.rules._search.vocabulary import VOCABULARY
 from app.rules.catalogue import ITEMS, Item, Language
@@ -88,7 +89,7 @@ def read_name(name: str) -> Reading:
     reading = _read_phrase(_search.extract_name(name))
     parts = PHRASES.connectors.sub("\n", PHRASES.lookalikes.sub("?", name.casefold())).splitlines()
     others = [read_name(part) for part in parts if len(parts) > 1]
-    if _search.find_conditions(text) and not any(item.all_warnings for item in reading.items):
+    if find_conditions(text) and not any(item.all_warnings for item in reading.items):
         # The search drops the words for a condition, but some are part of a name: "broken crockery".
         others.append(_read_phrase(text))
     listed = [item for other in others for item in (*other.items, *other.dangers) if item.all_warnings]
@@ -172,6 +173,8 @@ def _read_head(text: str) -> Reading:
     """Reads a name by its last noun."""
     units = split_units(text)
     words = {split_units(word) for word in text.split()}
+    if chemical := compounds.find_dosed_chemical(units, words):
+        return Reading((chemical,), is_certain=True)
     start, items = compounds.find_head(units, words)
     if not items:
         if PHRASES.accessories.search(text) or PHRASES.imitations.search(text):

@@ -4,12 +4,20 @@ import re
 import unicodedata
 
 from app.rules._search.vocabulary import VOCABULARY
+from app.rules.catalogue import ITEMS
 
 Units = tuple[str, ...]
 """English words and Korean syllables. Korean joins nouns without spaces, so a name can start at any syllable."""
 
 _ARTICLES = frozenset({"a", "an", "the"})
 _SPELLING = re.compile("|".join(rf"\b{word}\b" if word.isascii() else word for word in VOCABULARY.spellings))
+_KNOWN_WORDS = frozenset(
+    name.replace(" ", "")
+    for names in (*((*item.name, *item.also) for item in ITEMS.values()), *VOCABULARY.heads.values())
+    for name in names
+    if not name.isascii()
+)
+_LONGEST_WORD = 6
 _UNIT = re.compile(r"[a-z0-9]+|\S")
 _PLURAL = re.compile(r"(?<=\w[^s])s$")
 _SILENT_E = re.compile(r"(ss|x|ch|sh|o)e$")
@@ -27,7 +35,7 @@ def normalize_text(text: str) -> str:
 
 def split_units(text: str) -> Units:
     """Splits normalized text, and unifies its spellings and plurals."""
-    respelled = _SPELLING.sub(lambda match: VOCABULARY.spellings[match[0]], text)
+    respelled = _SPELLING.sub(_respell, text)
     return tuple(_stem_english_word(unit) if unit.isascii() else unit for unit in _UNIT.findall(respelled))
 
 
@@ -39,6 +47,20 @@ def text_to_keystrokes(text: str) -> str:
 def extract_initial_consonants(text: str) -> str:
     """Returns the first consonant of each Korean syllable: ㄱㅈㅈ for 건전지."""
     return text_to_keystrokes("".join(unicodedata.normalize("NFD", character)[0] for character in text))
+
+
+def _respell(match: re.Match[str]) -> str:
+    """Keeps syllables that only meet by chance: 성인용기저귀 has a 기저귀 (diaper), and no 용기 (container)."""
+    text, (start, end) = match.string, match.span()
+    next_word_end = _find_word_end(text, end)
+    splits_a_name = any(_find_word_end(text, inner) > next_word_end for inner in range(start + 1, end))
+    return match[0] if splits_a_name else VOCABULARY.spellings[match[0]]
+
+
+def _find_word_end(text: str, start: int) -> int:
+    """Returns the end of the longest known Korean word at this position, or else the position."""
+    ends = range(min(start + _LONGEST_WORD, len(text)), start, -1)
+    return next((end for end in ends if text[start:end] in _KNOWN_WORDS), start)
 
 
 def _stem_english_word(word: str) -> str:

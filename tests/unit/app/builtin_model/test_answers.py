@@ -13,6 +13,7 @@ from app.rules.catalogue import ITEMS, LANGUAGES, RULES
 from app.steps._forms import DisposalAnswer, WasteClassification
 
 METAL = "재활용폐기물_금속류"
+VISIBLE = {item.id: item for item in ITEMS.values() if item.prior != "never"}
 
 
 def disposal_answer(rule, item=None, **others):
@@ -36,7 +37,7 @@ def classify_between(monkeypatch):
 
 
 def test_every_item_can_be_recognised():
-    assert set(ITEMS) - {recognised(prompt).item for prompt in ITEM_PROMPTS} == set()
+    assert VISIBLE.keys() - {recognised(prompt).item for prompt in ITEM_PROMPTS} == set()
 
 
 def test_no_item_is_classified_as_non_waste():
@@ -45,7 +46,7 @@ def test_no_item_is_classified_as_non_waste():
 
 
 def test_prompts_are_unique():
-    assert len(ITEM_PROMPTS) == sum(len(item.looks) or 1 for item in ITEMS.values())
+    assert len(ITEM_PROMPTS) == sum(len(item.looks) or 1 for item in VISIBLE.values())
     assert len(set(PROMPTS)) == len(PROMPTS)
 
 

@@ -191,6 +191,11 @@ def test_variant_of_a_name_is_an_exact_match(query, item):
         ("wooden chair", "chair"),
         ("electric pepper mill", "small-appliance"),
         ("umbrela", "umbrella"),
+        ("우산 망가진 거", "umbrella"),
+        ("성인용기저귀", "diaper"),
+        ("연습용기타", "guitar"),
+        ("가스텐트", "tent"),
+        ("스텐트레이", "scrap-metal"),
     ],
 )
 def test_unknown_name_gives_a_marked_guess(query, item):
@@ -228,7 +233,11 @@ def test_vocabulary_refers_to_existing_entries():
         assert material.case in (None, *CASES)
     for hazard in VOCABULARY.hazards:
         assert set().union(*hazard.instead.values()) <= {*ITEMS, *METHODS}
-    for condition in VOCABULARY.conditions:
+    assert set(VOCABULARY.doses.uses) <= set(ITEMS)
+    for condition in (*VOCABULARY.features, *VOCABULARY.conditions):
+        if danger := condition.danger:
+            assert ITEMS[danger.item].all_warnings
+            assert danger.only | danger.never | danger.keeps <= {*ITEMS, *METHODS, *RULES}
         assert set(condition.cases) <= set(CASES)
         assert set(condition.instead) <= set(METHODS)
         assert set(condition.instead.values()) <= set(ITEMS)

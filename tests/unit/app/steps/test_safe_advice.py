@@ -405,7 +405,7 @@ def test_answer_prompt_of_an_unknown_thing_fits_a_small_context(language):
 
 
 def test_tables_refer_to_existing_entries():
-    entries = (*CONDITIONS.qualifiers, *CONDITIONS.insufficiencies, *VOCABULARY.conditions)
+    entries = (*CONDITIONS.qualifiers, *CONDITIONS.insufficiencies, *VOCABULARY.features, *VOCABULARY.conditions)
     assert {*CONDITIONS.words, *(tag for entry in entries for tag in entry.tags)} <= set(rules.SITUATION_TAGS)
     groups = [CONDITIONS.variants, CONDITIONS.mistakes, *CONDITIONS.mistakes.values()]
     groups += [entry.also_under for entry in CONDITIONS.insufficiencies]

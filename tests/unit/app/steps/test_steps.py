@@ -40,6 +40,7 @@ def test_vision_publishes_partial_result() -> None:
     assert outcome.partial_result == SEEN | {
         "name": "음료캔",
         "category": "캔과 고철",
+        "emergency": False,
         "disposal_steps": advice.disposal_steps,
         "warnings": [],
         "notice": advice.notice,

@@ -1,0 +1,201 @@
+"""Tests that a word for a danger is never dropped, in the search and in a scan. The expectations are model-labelled."""
+
+import pytest
+
+from app.rules import RECYCLABLE
+from app.rules._conditions import SPECIAL_RULES
+from app.rules._search import find_matching_items
+from app.rules.advice import advice_for_match, advice_for_scan, search_items
+from app.rules.catalogue import ITEMS, METHODS, WARNINGS
+from app.rules.identification import decide_rule, list_insufficiencies
+
+CLOTHES = "재활용폐기물_의류및원단"
+PAPER = "재활용폐기물_종이"
+PET = "재활용폐기물_무색페트병"
+PLASTICS = "재활용폐기물_플라스틱류"
+GENERAL = "일반종량제폐기물"
+BATTERY_WARNING = WARNINGS["battery"].text.ko
+ONE_ITEM_PER_METHOD = list({item.method: item for item in reversed(ITEMS.values()) if item.prior != "never"}.values())
+MEANT_TO_BURN = {"candle", "cooled", "charcoal", "ash", "flammable"}
+
+
+def open_best_match(query):
+    """Returns the advice that a user sees after choosing the first result."""
+    match = search_items(query)[0]
+    return advice_for_match(match.item, match.name, match.case and match.case.index)
+
+
+def scan(rule, name):
+    """Returns a scan's advice, and whether it can earn a reward."""
+    decided = decide_rule(rule, name, [])
+    may_earn = decided.startswith(RECYCLABLE) and not list_insufficiencies(decided, name, [], "ko")
+    return advice_for_scan(decided, name), may_earn
+
+
+def describe(pattern, item):
+    return pattern.format(item.label("en" if pattern.isascii() else "ko"))
+
+
+@pytest.mark.parametrize(
+    "pattern", ["battery operated {}", "{}, battery powered", "건전지 든 {}", "{} 배터리 들어가는 거"]
+)
+def test_any_item_that_runs_on_batteries_gets_their_warning(pattern):
+    warnings = {BATTERY_WARNING, WARNINGS["button-cell"].text.ko}
+    for item in ONE_ITEM_PER_METHOD:
+        name = describe(pattern, item)
+        assert warnings.intersection(search_items(name)[0].warnings), name
+        advice, may_earn = scan(item.rule, name)
+        assert warnings.intersection(advice.warnings), name
+        assert not may_earn or advice.rule in SPECIAL_RULES, name
+
+
+@pytest.mark.parametrize(
+    "pattern", ["{} on fire", "불난 {}", "{}에서 연기가 나요", "{} smells of gas", "가스 냄새 나는 {}"]
+)
+def test_fire_or_gas_is_an_emergency_for_any_item(pattern):
+    for item in (item for item in ONE_ITEM_PER_METHOD if item.method not in MEANT_TO_BURN):
+        name = describe(pattern, item)
+        match = search_items(name)[0]
+        assert (match.emergency, match.case.replaces_steps, open_best_match(name).emergency) == (True,) * 3, name
+        advice, may_earn = scan(item.rule, name)
+        assert (advice.emergency, may_earn) == (True, False), name
+
+
+def test_every_method_that_calls_119_is_an_emergency():
+    assert [method.id for method in METHODS.values() if method.is_emergency != ("119" in method.category.en)] == []
+
+
+@pytest.mark.parametrize(
+    ("rule", "name"),
+    [
+        (CLOTHES, "LED 운동화"),
+        (CLOTHES, "운동화 불 들어오는 거"),
+        (CLOTHES, "sneakers with lights"),
+        (CLOTHES, "heated socks"),
+        (CLOTHES, "LED 조명 운동화"),
+        (GENERAL, "LED candle"),
+        (GENERAL, "candle (flameless)"),
+        (PAPER, "멜로디 카드"),
+        (PAPER, "singing birthday card"),
+        (PAPER, "소리 나는 책"),
+        (PAPER, "LED gift bag"),
+        (PLASTICS, "solar garden gnome"),
+    ],
+)
+def test_feature_that_needs_a_battery_decides(rule, name):
+    matches = search_items(name)
+    assert (matches[0].item, any(match.exact for match in matches)) == ("item-with-battery", False)
+    advice, may_earn = scan(rule, name)
+    assert (advice.disposal_steps, advice.warnings) == (open_best_match(name).disposal_steps, [BATTERY_WARNING])
+    assert not may_earn
+
+
+@pytest.mark.parametrize(
+    ("query", "like"),
+    [
+        ("불난 보조배터리", "연기 나는 보조배터리"),
+        ("보조배터리에 불이 났어요", "연기 나는 보조배터리"),
+        ("burning phone", "smoking power bank"),
+        ("battery for my drill is smoking", "smoking power bank"),
+        ("과열된배터리", "연기 나는 보조배터리"),
+        ("물에 빠진 보조배터리", "water damaged power bank"),
+        ("phone dropped in water", "water damaged power bank"),
+        ("침수아이폰", "water damaged power bank"),
+        ("swollen speaker", "swollen battery"),
+        ("배터리가 부푼 유모차", "swollen battery"),
+        ("swollen battery powered toy", "swollen battery"),
+        ("액 새는 리모컨", "건전지 누액"),
+        ("corroded flashlight", "건전지 누액"),
+        ("leaking LED candle", "건전지 누액"),
+        ("가스 냄새 나는 가스통", "가스 새는 부탄가스"),
+        ("leaking oxygen tank", "가스 새는 부탄가스"),
+        ("가스 남은 캔", "안 쓴 부탄가스"),
+        ("약 든 봉지", "알약"),
+        ("battery powered bicycle", "electric bicycle"),
+    ],
+)
+def test_same_danger_gets_the_same_steps(query, like):
+    assert open_best_match(query).disposal_steps == open_best_match(like).disposal_steps
+
+
+@pytest.mark.parametrize(
+    ("query", "item", "warnings"),
+    [
+        ("battery powered razor", "item-with-battery", {"battery", "sharp"}),
+        ("battery powered pesticide", "pesticide", {"battery", "chemical"}),
+        ("충전식 캠핑용 가스통", "camping-gas-cartridge", {"battery", "gas"}),
+        ("LED 크리스마스 트리", "artificial-christmas-tree", {"battery"}),
+        ("불붙은 부탄가스", "item-on-fire", {"smoke", "gas"}),
+        ("crushed button cell", "swollen-battery", {"battery", "button-cell"}),
+    ],
+)
+def test_danger_does_not_hide_the_items_own(query, item, warnings):
+    match = find_matching_items(query)[0]
+    assert (match.item.id, set(match.list_warnings())) == (item, warnings)
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        *("소리 나는 의자", "마이멜로디 인형", "LED TV", "LED bulb box", "singing bowl", "solar system poster"),
+        *("전기 테이프", "스마트폰 케이스", "smoking jacket", "burning candle", "연기 나는 모기향", "이불 남은 거"),
+        *("돈가스 냄새 나는 용기", "가스 누출 경보기", "냄새 나는 운동화", "leaking pen", "물 새는 가습기"),
+        *("전기 자전거 헬멧", "전동 칫솔 헤드", "digital camera strap", "smart watch strap"),
+        *("물에 빠진 인형", "puffy jacket", "뜨거운 냄비", "녹은 아이스크림", "rusty radio", "치약 남은 거"),
+    ],
+)
+def test_harmless_name_with_a_dangerous_word_raises_no_alarm(query):
+    assert [match.item for match in search_items(query, limit=1) if match.warnings or match.emergency] == []
+
+
+def test_no_name_of_an_item_is_overridden():
+    names = [name for item in ITEMS.values() for name in (*item.name, *item.also)]
+    assert [name for name in names if not find_matching_items(name)[0].exact] == []
+
+
+@pytest.mark.parametrize("query", ["물건", "불", "item", "burn", "ㅂㅇㄴ"])
+def test_part_of_a_name_does_not_suggest_an_item_that_stands_for_a_danger(query):
+    assert [match.item.id for match in find_matching_items(query) if match.item.prior == "never"] == []
+
+
+@pytest.mark.parametrize("description", ["다 쓴", "깨진", "안 쓴", "부푼"])
+@pytest.mark.parametrize("pattern", ["{name} {description} 거", "{name} {description}것은 어떻게 버려요"])
+def test_description_may_follow_the_name(pattern, description):
+    for name in (item.name.ko for item in ONE_ITEM_PER_METHOD):
+        usual = find_matching_items(f"{description} {name}")[:1]
+        assert find_matching_items(pattern.format(name=name, description=description))[:1] == usual, name
+
+
+@pytest.mark.parametrize(
+    ("name", "rule"),
+    [
+        ("초록색 페트병", PLASTICS),
+        ("페트병 파란색인 거", PLASTICS),
+        ("노란생수병", PLASTICS),
+        ("green soda bottle", PLASTICS),
+        ("water bottle, blue", PLASTICS),
+        ("파란 뚜껑 생수병", PET),
+        ("색깔 없는 페트병", PET),
+        ("water bottle with a blue cap", PET),
+        ("orange juice bottle", PET),
+    ],
+)
+def test_only_the_bottles_own_color_keeps_it_out_of_the_clear_pet_bin(name, rule):
+    assert search_items(name)[0].rule == decide_rule(PET, name, []) == rule
+
+
+@pytest.mark.parametrize(
+    ("name", "item"),
+    [
+        ("pool chlorine tablets", "chemicals"),
+        ("chlorine tablet", "chemicals"),
+        ("tablets for the pool", "chemicals"),
+        ("락스 정제", "chemicals"),
+        ("정제 락스", "chemicals"),
+        ("염소 소독 알약", "chemicals"),
+        ("fertilizer tablets", "fertilizer"),
+        ("folic acid tablets", "pills"),
+    ],
+)
+def test_chemical_in_tablets_is_not_a_medicine(name, item):
+    assert search_items(name)[0].item == scan(PLASTICS, name)[0].item == item
