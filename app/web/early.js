@@ -6,10 +6,11 @@ const FROM_SERVER = ["early-thing", "early-warning-list", "early-steps", "early-
 
 /**
  * Shows the advice of the partial result `seen` after the element with the id `place`, and returns whether it has any.
- * `seen` may be null, or come from an earlier release that sent no advice.
+ * `seen` may be null, or come from an earlier release that sent no advice. An emergency has its own box.
  */
 export function showEarlyAdvice(seen, place) {
-  const { disposal_steps: steps = [], warnings = [], name, category, notice = "", language = "" } = seen ?? {};
+  const disposal = seen?.emergency ? null : seen;
+  const { disposal_steps: steps = [], warnings = [], name, category, notice = "", language = "" } = disposal ?? {};
   for (const id of FROM_SERVER) $(id).lang = language;
   $("early-thing").textContent = capitalized(name ?? category ?? "");
   $("early-notice").textContent = notice;

@@ -1,8 +1,9 @@
 /** The search view. It shows the matches of a query, or one category. Without an exact match, it offers the categories. */
 
 import { addressOf, parameters } from "/web/address.js";
-import { Failure, readRule, searchItems } from "/web/client.js";
+import { Failure, readItem, readRule, searchItems } from "/web/client.js";
 import { $, capitalized, element, fillList, fillSection, itemLink } from "/web/elements.js";
+import { showEmergency } from "/web/emergency.js";
 import { recall } from "/web/storage.js";
 import { language, texts } from "/web/texts.js";
 
@@ -41,15 +42,23 @@ async function refresh() {
 async function loadMatches(query) {
   if (!query) return { categories: await loadCategories() };
   const { items, total } = await searchItems(query);
+  const emergency = await loadEmergency(items[0]);
   // During an update, older pods send neither `exact` nor `total`.
   const matches = items.filter(({ exact = true }) => exact).map((match) => ({ ...match, alias: match.name }));
   const similar = items.filter(({ exact = true }) => !exact);
   if (matches.length === 0) {
     const summary = similar.length > 0 ? texts.search.inexact : texts.search.none;
-    return { summary, similar, categories: await loadCategories() };
+    return { emergency, summary, similar, categories: emergency ? [] : await loadCategories() };
   }
   const summary = total > items.length ? texts.search.truncated(items.length, total) : texts.search.found(items.length);
-  return { summary, matches, similar };
+  return { emergency, summary, matches, similar };
+}
+
+/** Returns the best match's advice if it is for an emergency, or else null. If the request fails, the match still leads there. */
+async function loadEmergency(match) {
+  if (!match?.emergency) return null;
+  const advice = await readItem(match.item, match.case ? { case: match.case.index } : {}).catch(() => null);
+  return advice && { ...advice, language };
 }
 
 /** Returns `[rule, name]` for each category. The browser caches the list of items. */
@@ -68,7 +77,8 @@ async function loadCategory(rule) {
   return matches.length > 0 ? { matches, category: await readRule(rule) } : loadMatches("");
 }
 
-function render({ summary = "", matches = [], similar = [], categories = [], category = null }) {
+function render({ emergency = null, summary = "", matches = [], similar = [], categories = [], category = null }) {
+  showEmergency("search-emergency", emergency);
   $("search-summary").textContent = summary;
   const warned = new Set();
   fillList("matches", matches.map((match) => resultLink(match, warned)));
@@ -85,6 +95,8 @@ function render({ summary = "", matches = [], similar = [], categories = [], cat
 function resultLink(match, warned) {
   const link = itemLink(match);
   if (match.case) link.append(element("p", `${match.case.when}: ${match.case.then}`));
+  // In an emergency, warnings about bins would distract from the steps.
+  if (match.emergency) return link;
   const warnings = (match.warnings ?? []).filter((warning) => !warned.has(warning));
   for (const warning of warnings) warned.add(warning);
   if (warnings.length > 0) link.append(element("p", warnings.join(" "), { className: "warning" }));

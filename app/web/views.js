@@ -4,6 +4,7 @@ import { addressOf, parameters } from "/web/address.js";
 import { NO_WASTE_TAG, showAdvice } from "/web/advice.js";
 import { clearEarlyAdvice, showEarlyAdvice } from "/web/early.js";
 import { $, capitalized, characterPicture, fillList } from "/web/elements.js";
+import { showEmergency } from "/web/emergency.js";
 import { language, texts } from "/web/texts.js";
 
 const UNKNOWN = "미분류";
@@ -13,7 +14,7 @@ const UNSURE_TAG = "판단_어려움";
 export function clearScan(thumbnail) {
   clearEarlyAdvice();
   for (const id of ["recognised", "answer", "correction", "again", "reward-box"]) $(id).hidden = true;
-  for (const id of ["warnings", "matched-case", "item-back"]) $(id).hidden = true;
+  for (const id of ["emergency", "warnings", "matched-case", "item-back"]) $(id).hidden = true;
   for (const id of ["cancel", "waiting"]) $(id).hidden = false;
   $("scan-photo").hidden = !thumbnail;
   $("photo-missing").hidden = Boolean(thumbnail);
@@ -26,6 +27,7 @@ export function clearScan(thumbnail) {
 /** Shows a running scan's partial result. */
 export function showPartialResult(seen) {
   showThing(seen);
+  if ($("emergency").hidden) showEmergency("emergency", seen);
   if ($("early-advice").hidden && showEarlyAdvice(seen, "correction")) {
     const announcement = `${texts.result.announceThing(nameOf(seen))}.`;
     $("live").textContent = [announcement, ...seen.warnings, ...seen.disposal_steps].join(" ");
@@ -38,7 +40,7 @@ function showThing(seen) {
   if ($("recognised").hidden) $("live").textContent = texts.result.announceThing(thing);
   const tags = seen.situation_tags.filter((tag) => ![NO_WASTE_TAG, UNSURE_TAG].includes(tag));
   const eyebrow = seen.classification.major_category === UNKNOWN ? "" : texts.result.seen;
-  showHeading(eyebrow, thing, seen.category, tags);
+  showHeading(eyebrow, thing, seen, tags);
 }
 
 function nameOf({ classification, situation_tags: tags, name, category }) {
@@ -48,10 +50,10 @@ function nameOf({ classification, situation_tags: tags, name, category }) {
   return name ?? (language === "ko" ? minor : null) ?? category ?? middle ?? major;
 }
 
-function showHeading(eyebrow, thing, category, tags) {
+function showHeading(eyebrow, thing, { category, emergency }, tags) {
   $("eyebrow").textContent = eyebrow;
   $("thing").textContent = capitalized(thing);
-  fillList("categories", category && category !== thing ? [capitalized(category)] : []);
+  fillList("categories", category && category !== thing && !emergency ? [capitalized(category)] : []);
   fillList("tags", tags.map(texts.result.tag));
   $("recognised").hidden = false;
   $("scan").classList.add("named");
@@ -67,10 +69,10 @@ export function showAnswer(result) {
 /** Shows the advice for an item that the user chose. A case that the search has matched comes before the steps. */
 export function showItem(advice) {
   $("scan-title").textContent = capitalized(advice.name);
-  showHeading(texts.result.chosen, advice.name, advice.category, []);
+  showHeading(texts.result.chosen, advice.name, advice, []);
   const { case: matched } = advice;
   showEnd("chosen", { ...advice, language, cases: advice.cases.filter(({ when }) => when !== matched?.when) });
-  $("matched-case").hidden = !matched;
+  $("matched-case").hidden = !matched || advice.emergency;
   $("matched-when").textContent = matched?.when ?? "";
   $("matched-then").textContent = matched?.then ?? "";
   $("item-back").hidden = !parameters().get("scan");
@@ -101,6 +103,7 @@ export function showReward({ rule, reward: { status, character } }) {
  * partial result, or null.
  */
 export function showFailure(kind, { error, afterSeconds, photo, seen }) {
+  showEmergency("failure-emergency", seen);
   showEarlyAdvice(seen, "failure-card");
   const failure = texts.failures[kind];
   $("failure-title").textContent = failure.title;

@@ -10,6 +10,7 @@ from playwright.sync_api import Browser, expect
 
 from app.rules.advice import advice_for_item, describe_rule
 from app.rules.catalogue import RULES, WARNINGS
+from app.steps.chain import ANSWER_FORM
 from tests.common.accessibility import assert_accessible
 from tests.common.clients import ModelControl, Scans
 from tests.common.pages import PHONE, FailingRoute, ScanPage, amend_status, describe_guesses
@@ -119,6 +120,53 @@ def test_search_separates_guesses_and_leads_to_a_case(page: ScanPage) -> None:
     expect(page.find("#matched-when")).to_contain_text("부풀")
     expect(page.find("#matched-case")).to_be_in_viewport()
     expect(page.find("#how-steps li")).to_have_text(advice_for_item("swollen-battery").disposal_steps)
+
+
+def expect_emergency_first(page: ScanPage, box: str, steps: list[str]) -> None:
+    expect(page.find(f"{box} li")).to_have_text(steps)
+    expect(page.find(f"{box} h2")).to_contain_text("119")
+    expect(page.find(box)).to_be_in_viewport(ratio=1)
+    expect(page.find(box)).to_have_css("background-color", "rgb(179, 38, 30)")
+    expect(page.find("[data-text=how]:visible, .danger:visible, .warning:visible")).to_have_count(0)
+
+
+@pytest.mark.parametrize(
+    ("locale", "query", "item"),
+    [("ko-KR", "연기 나는 보조배터리", "item-on-fire"), ("en-US", "oven smells of gas", "item-leaking-gas")],
+)
+def test_search_shows_an_emergency_first_and_nothing_about_disposal(
+    browser: Browser, scans: Scans, locale: str, query: str, item: str
+) -> None:
+    steps = advice_for_item(item, locale[:2]).disposal_steps
+    with open_page(browser, scans, locale) as page:
+        page.open(f"#search={query}")
+        expect(page.find("#search-emergency li")).to_have_text(steps)
+        expect(page.find("#search-emergency")).to_be_in_viewport(ratio=1)
+        page.find("#search .items a").first.click()
+        expect_emergency_first(page, "#emergency", steps)
+        assert page.find("#emergency").bounding_box()["y"] < page.find("#thing").bounding_box()["y"]
+        assert_accessible(page)
+        page.open("#item=umbrella")
+        expect(page.find("#how")).to_be_visible()
+        expect(page.find("#emergency")).to_be_hidden()
+
+
+@pytest.mark.parametrize(
+    ("part", "box", "fault"),
+    [
+        ("result", "#emergency", {}),
+        ("partial_result", "#failure-emergency", {"fault": "content_filter", "fault_schema": ANSWER_FORM}),
+    ],
+)
+def test_scan_shows_an_emergency_first_even_if_it_fails(
+    page: ScanPage, photo: Path, model: ModelControl, part: str, box: str, fault: dict[str, str]
+) -> None:
+    advice = advice_for_item("item-on-fire")
+    amend_status(page, part, **advice.model_dump(include={"emergency", "category", "disposal_steps", "warnings"}))
+    with model.set(**fault):
+        page.ask(photo)
+        expect(page.find(box)).to_be_visible(timeout=60_000)
+    expect_emergency_first(page, box, advice.disposal_steps)
 
 
 def test_search_keeps_the_users_name_and_shows_each_warning_once(page: ScanPage) -> None:
