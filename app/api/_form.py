@@ -22,6 +22,7 @@ _FIELDS = (PHOTO, TEXT, CALLBACK, LANGUAGE)
 _TEXT_BYTES = 8 * 1024
 _PARTS_MAX = 6
 _PARAMETERS_MAX = 50
+_BOUNDARIES_MAX = 1000
 _KOREAN = frozenset({b"cp949", b"euc-kr", b"ks_c_5601-1987", b"ms949", b"windows-949"})
 """The names that Windows and Java use for the legacy Korean encoding."""
 
@@ -36,7 +37,7 @@ async def read_form(content_type: str, body: AsyncIterator[bytes], photo: Binary
     file = UploadFile(photo)
     try:
         parser = _create_multipart_parser(boundary, parts)
-        async for chunk in body:
+        async for chunk in _limit_boundaries(body, boundary):
             parser.write(chunk)
             for piece in parts.photo_chunks():
                 await file.write(piece)
@@ -52,6 +53,16 @@ def _parse_parameters(name: str, value: bytes) -> dict[bytes, bytes]:
         raise _broken_form_error(f"The header {name} is too long, or has more than {_PARAMETERS_MAX} parameters")
     # The semicolon lets a header start with a parameter instead of a type.
     return parse_options_header(b";" + value)[1]
+
+
+async def _limit_boundaries(body: AsyncIterator[bytes], boundary: bytes) -> AsyncIterator[bytes]:
+    """Yields the body. Raises ``Problem`` if many lines start with the boundary, which slows the parser down."""
+    count = 0
+    async for chunk in body:
+        count += chunk.count(b"\r\n--" + boundary)
+        if count > _BOUNDARIES_MAX:
+            raise _broken_form_error("The form repeats its boundary too often")
+        yield chunk
 
 
 def _create_multipart_parser(boundary: bytes, parts: "_FormParts") -> MultipartParser:

@@ -78,6 +78,12 @@ def test_unusual_form_header_is_accepted(api, head):
     assert response.status_code == 202, response.text
 
 
+def test_form_whose_content_repeats_the_boundary_is_refused(api):
+    body = part(IMAGE, png() + b"\r\n--b-x" * 2000) + b"--b--\r\n"
+    response = api.post(content=body, headers={"Content-Type": PLAIN})
+    assert (response.status_code, response.json()["detail"]) == (400, "The form repeats its boundary too often.")
+
+
 def test_json_error_lists_only_the_first_unknown_fields_and_every_known_one(api):
     document = {f"field{number}": 0 for number in range(1000)} | {"image_url": "https://example.com", "language": "fr"}
     locations = [error["location"] for error in api.post(json=document).json()["errors"]]
