@@ -20,8 +20,11 @@ pytestmark = [pytest.mark.rabbitmq, pytest.mark.usefixtures("clean_queues")]
 
 TIMEOUT_SECONDS = 90
 
-FILL_THE_LINKS = "return redis.call('SET', 'filler', string.rep('x', 3e7))"
-"""Writes more than the socket buffers to a frozen replica can hold, so later writes stay in the primary's memory."""
+FILL_THE_LINKS = "local s = 'xxxxx' for _ = 1, 23 do s = s .. s end return redis.call('SET', 'filler', s)"
+"""Writes 40 MiB, so that later writes stay in the primary's memory.
+
+The socket buffers to a frozen replica can hold up to 36 MiB. Doubling the text is much faster than ``string.rep``.
+"""
 
 
 @pytest.fixture
