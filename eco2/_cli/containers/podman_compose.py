@@ -27,7 +27,8 @@ def podman_compose_command(*files: Path) -> tuple[str, ...]:
         raise CliError("podman-compose needs Python's venv module. Install the package python3-venv")
     python = ensure_environment(Cache(get_cache_root()), "podman-compose", _REQUIREMENTS)
     options = ("--in-pod=false", f"--env-file={os.devnull}", *(f"--file={file}" for file in files))
-    return (str(python), "-m", "podman_compose", *options)
+    # From Python 3.14 on, podman-compose would print a warning that users cannot act on.
+    return (str(python), "-Wignore::DeprecationWarning", "-m", "podman_compose", *options)
 
 
 class BasePodmanCompose(Compose):
