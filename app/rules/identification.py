@@ -97,8 +97,8 @@ def identify(rule: str | None, name: str | None, tags: Sequence[str]) -> Identif
     own = item or _describe_unknown_thing(rule)
     override = find_override(find_conditions(normalize_text(name)), item or next(iter(items), own), own.all_cases)
     replacing = override if override and rule and override.outranks(own) else None
-    if override and not replacing:
-        dangers += (override.item,)
+    if override:
+        dangers += override.earlier if replacing else (override.item, *override.earlier)
     mistakes = [other for other in others if rule in SPECIAL_RULES and other.id in RULES[rule].not_these]
     excluded = tuple(other for other in dict.fromkeys((*dangers, *mistakes)) if _is_excluded(other, rule))
     damaged = tuple(danger for danger in dangers if danger in replacements.values())

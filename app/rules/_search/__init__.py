@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from app.rules._search import compounds, names
 from app.rules._search.conditions import (
-    ends_with_feature,
+    count_words_before_final_feature,
     find_conditions,
     find_method,
     find_override,
@@ -86,16 +86,16 @@ def _move_description_first(name: str) -> str:
     """Turns 컵 유리로 된 거 (a cup, one made of glass) and "candle LED" into the usual word order."""
     described = VOCABULARY.pronouns.sub("", name).strip()
     has_pronoun = described != name
-    if not has_pronoun and not ends_with_feature(name):
-        return name
     words = described.split()
-    for length in range(len(words) - (not has_pronoun), 0, -1)[:_LONGEST_DESCRIPTION]:
+    longest_name = len(words) if has_pronoun else count_words_before_final_feature(name)
+    for length in range(longest_name, 0, -1)[:_LONGEST_DESCRIPTION]:
         thing = " ".join(words[:length])
         for form in (thing, VOCABULARY.affixes.sub("", thing)):
             _, heads = compounds.find_head(split_units(form), {split_units(words[length - 1])})
-            # An "aquarium LED" is a lamp.
-            if heads and (has_pronoun or heads[0].rule not in compounds.APPLIANCES_AND_FURNITURE):
-                return " ".join((*words[length:], form))
+            if heads:
+                # An "aquarium LED" is a lamp.
+                is_part = heads[0].rule in compounds.APPLIANCES_AND_FURNITURE and names.find_exact_matches(words[-1])
+                return name if is_part and not has_pronoun else " ".join((*words[length:], form))
     return described
 
 
@@ -127,5 +127,6 @@ def _apply_override(matches: list[Match], conditions: Sequence[Condition]) -> li
     guesses = [match._replace(exact=False) for match in matches if match.item is not override.item]
     position = 0 if override.outranks(best.item, best.case) else 1
     guesses.insert(position, Match(override.item, exact=False, case=override.case))
-    warnings = (*best.list_warnings(), *override.item.all_warnings)
+    added = (warning for item in (override.item, *override.earlier) for warning in item.all_warnings)
+    warnings = (*best.list_warnings(), *added)
     return [guesses[0]._replace(warnings=warnings), *guesses[1:]]

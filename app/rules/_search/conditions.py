@@ -20,6 +20,8 @@ class Override(NamedTuple):
     item: Item
     case: str | None
     danger: Danger
+    earlier: tuple[Item, ...]
+    """The items for other dangers of the same thing, whose warnings still apply."""
 
     @property
     def method(self) -> Method:
@@ -59,10 +61,10 @@ def strip_conditions(text: str) -> str:
     return text
 
 
-def ends_with_feature(text: str) -> bool:
-    """Returns whether normalized text ends with a word such as "LED" or "green"."""
-    entries = _search_entries(text).items()
-    return any(index < len(VOCABULARY.features) and found.end() == len(text) for index, found in entries)
+def count_words_before_final_feature(text: str) -> int:
+    """Returns 0 unless normalized text ends with words such as "LED" or "remote controlled"."""
+    features = (found for index, found in _search_entries(text).items() if index < len(VOCABULARY.features))
+    return min((text.count(" ", 0, found.start()) for found in features if found.end() == len(text)), default=0)
 
 
 def select_case(conditions: Sequence[Condition], cases: Sequence[str]) -> str | None:
@@ -88,7 +90,7 @@ def find_override(conditions: Sequence[Condition], thing: Item, cases: Sequence[
 
     Dangers build on each other: a "leaking LED candle" has a battery, and so it is the battery that leaks.
     """
-    override = None
+    override: Override | None = None
     item, case = thing, None
     for condition in conditions:
         if find_method(item, case).is_emergency:
@@ -99,7 +101,8 @@ def find_override(conditions: Sequence[Condition], thing: Item, cases: Sequence[
         elif condition.danger and _is_in_scope(condition.danger, item, find_method(item, case)):
             other = _choose_item(condition.danger, item)
             if other is not item and not _is_warned_of(other, item):
-                override = Override(other, select_case(conditions, other.all_cases), condition.danger)
+                earlier = (*override.earlier, override.item) if override else ()
+                override = Override(other, select_case(conditions, other.all_cases), condition.danger, earlier)
                 item, case, cases = other, None, other.all_cases
     return override
 

@@ -126,6 +126,12 @@ def test_same_danger_gets_the_same_steps(query, like):
         ("충전식 캠핑용 가스통", "camping-gas-cartridge", {"battery", "gas"}),
         ("LED 크리스마스 트리", "artificial-christmas-tree", {"battery"}),
         ("불붙은 부탄가스", "item-on-fire", {"smoke", "gas"}),
+        ("gas heater green", "gas-heater", {"gas"}),
+        ("kerosene heater amber", "kerosene-heater", {"fire"}),
+        ("trophy remote controlled", "item-with-battery", {"battery"}),
+        ("radioactive doll", "radon-product", {"radon"}),
+        ("방사능 전자 장난감", "item-with-battery", {"battery", "radon"}),
+        ("수은 시계", "wall-clock", {"mercury"}),
         ("crushed button cell", "swollen-battery", {"battery", "button-cell"}),
     ],
 )
@@ -142,6 +148,7 @@ def test_danger_does_not_hide_the_items_own(query, item, warnings):
         *("돈가스 냄새 나는 용기", "가스 누출 경보기", "냄새 나는 운동화", "leaking pen", "물 새는 가습기"),
         *("전기 자전거 헬멧", "전동 칫솔 헤드", "digital camera strap", "smart watch strap"),
         *("물에 빠진 인형", "puffy jacket", "뜨거운 냄비", "녹은 아이스크림", "rusty radio", "치약 남은 거"),
+        *("라돈 측정기", "radon detector"),
     ],
 )
 def test_harmless_name_with_a_dangerous_word_raises_no_alarm(query):
