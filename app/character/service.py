@@ -4,6 +4,7 @@ import logging
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import asdict
+from typing import Any
 
 import grpc
 from google.protobuf.json_format import MessageToDict
@@ -66,7 +67,8 @@ class CharacterService(character_pb2_grpc.CharacterServiceServicer):
             traced.set_outcome("REPEATED" if decision.is_repeated else grpc.StatusCode.OK.name)
         reward = decision.reward
         DECISIONS.labels(reward.status.value, str(decision.is_repeated).lower()).inc()
-        return character_pb2.GrantRewardResponse(**asdict(reward) | {"status": reward.status.name})
+        fields: dict[str, Any] = asdict(reward) | {"status": reward.status.name}
+        return character_pb2.GrantRewardResponse(**fields)
 
     def RecordScan(
         self, request: character_pb2.GrantRewardRequest, context: grpc.ServicerContext

@@ -68,7 +68,8 @@ def _jwks_unavailable_mapper() -> Json:
     }
     failure_filter = {"metadata_filter": {"matcher": failure, "match_if_key_not_found": False}}
     refused = {"and_filter": {"filters": [status_code_filter(HTTPStatus.UNAUTHORIZED), failure_filter]}}
-    mapper = _build_status_mapper(status, "keys-unavailable", detail) | {"filter": refused, "status_code": status.value}
+    mapper = _build_status_mapper(status, "keys-unavailable", detail)
+    mapper |= {"filter": refused, "status_code": status.value}
     del mapper["body_format_override"]["json_format"]["cause"]  # Envoy has no flag for it.
     # Replace Envoy's header, which calls the token invalid.
     return _with_headers(mapper, {"www-authenticate": "Bearer"})

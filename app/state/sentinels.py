@@ -120,7 +120,9 @@ class Sentinels:
     """A thread-safe client of all Sentinels."""
 
     def __init__(self, settings: RedisSettings) -> None:
-        self._options = _build_connection_options(settings) | {"retry": Retry(NoBackoff(), 1, (redis.ConnectionError,))}
+        self._options: dict[str, Any] = _build_connection_options(settings) | {
+            "retry": Retry(NoBackoff(), 1, (redis.ConnectionError,))
+        }
         self._addresses = settings.sentinel_addresses
         self._clients: dict[Address, redis.Redis] = {}
         self._name = settings.redis_primary_name
@@ -174,7 +176,7 @@ class AsyncSentinels:
     """The asyncio version of ``Sentinels``."""
 
     def __init__(self, settings: RedisSettings) -> None:
-        self._options = _build_connection_options(settings) | {
+        self._options: dict[str, Any] = _build_connection_options(settings) | {
             "retry": AsyncRetry(NoBackoff(), 1, (redis.ConnectionError,))
         }
         self._addresses = settings.sentinel_addresses

@@ -68,7 +68,7 @@ class SharedTopology(Topology):
 
     def _create_object(self, plan: _ObjectPlan) -> RabbitmqObject:
         name = name_on_broker(plan.kind, plan.spec)
-        key = (provider_of(self), *self._location, plan.kind, name)
+        key: tuple[Any, ...] = (provider_of(self), *self._location, plan.kind, name)
         self._specs[plan.kind, name] = plan.spec
         plan = replace(plan, opts=plan.opts.merge(pulumi.ResourceOptions(depends_on=self._released)))
         if first := self._registry.declarations.get(key):
