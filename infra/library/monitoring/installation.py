@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import cast
 
 import pulumi
 
@@ -157,12 +158,8 @@ def _list_egress_flows(namespace: str, cluster: Cluster, metrics_ports: InputLis
     """Returns the outgoing flows. Each scrape target allows the incoming side itself."""
     server = pods_of(namespace, PROMETHEUS, PROMETHEUS)
     operator = Pods(namespace, OPERATOR, (("app.kubernetes.io/name", OPERATOR),))
-    always = (METRICS_PORT, METRICS.number, POSTGRES_METRICS_PORT, FLOWER_PORT)
-
-    def add_usual_ports(ports: Sequence[int]) -> tuple[int, ...]:
-        return tuple(sorted({*always, *ports}))
-
+    always = (METRICS_PORT, cast(int, METRICS.number), POSTGRES_METRICS_PORT, FLOWER_PORT)
     return (
-        Flow(server, EVERY_NAMESPACE, derive(add_usual_ports, metrics_ports)),
+        Flow(server, EVERY_NAMESPACE, derive(lambda ports: tuple(sorted({*always, *ports})), metrics_ports)),
         *(Flow(client, Addresses(cluster.api_cidrs), cluster.api_ports) for client in (server, operator)),
     )
