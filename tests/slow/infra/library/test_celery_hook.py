@@ -78,7 +78,9 @@ SIGNALS_INIT = """
 import os, signal, sys, time
 signal.signal(signal.{0}, lambda *_: sys.exit(7))
 os.kill(1, signal.{0})
-time.sleep(600)
+# Python handles a signal that arrives just before a sleep only after it.
+while True:
+    time.sleep(0.1)
 """
 
 
