@@ -51,6 +51,7 @@ DEFINES = re.compile(r"\w+\(\) ")
 AUTO_TESTED = (MAKE, READ_ONLY, FORWARDS, SETS, DEFINES)
 
 EXEMPT = {
+    r"\.venv/bin/python -m tests\.regressions ": "it takes minutes; test_regressions.py runs the same comparison",
     r"kubectl -n NAMESPACE describe certificate ": "the lab has no cert-manager",
     r"kubectl -n redis (patch persistentvolumeclaim|delete statefulset) ": "the lab's volumes cannot be expanded",
     r"kubectl get -n NAMESPACE backups\.": "only a database with backups has these; test_changes.py runs it",
