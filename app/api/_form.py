@@ -57,11 +57,15 @@ def _parse_parameters(name: str, value: bytes) -> dict[bytes, bytes]:
 
 async def _limit_boundaries(body: AsyncIterator[bytes], boundary: bytes) -> AsyncIterator[bytes]:
     """Yields the body. Raises ``Problem`` if many lines start with the boundary, which slows the parser down."""
-    count = 0
+    delimiter = b"\r\n--" + boundary
+    allowed = _BOUNDARIES_MAX
     async for chunk in body:
-        count += chunk.count(b"\r\n--" + boundary)
-        if count > _BOUNDARIES_MAX:
+        count = chunk.count(delimiter)
+        if count > allowed:
+            # The parser reads up to the limit, so that an earlier mistake is reported however the body is chunked.
+            yield delimiter.join(chunk.split(delimiter, allowed + 1)[:-1])
             raise _broken_form_error("The form repeats its boundary too often")
+        allowed -= count
         yield chunk
 
 

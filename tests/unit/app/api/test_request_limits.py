@@ -84,6 +84,17 @@ def test_form_whose_content_repeats_the_boundary_is_refused(api):
     assert (response.status_code, response.json()["detail"]) == (400, "The form repeats its boundary too often.")
 
 
+@pytest.mark.parametrize(
+    ("name", "status", "detail"),
+    [("other", 422, "Unknown form field"), ("image", 400, "more than one field"), ("language", 400, "too many parts")],
+)
+def test_form_with_thousands_of_fields_is_refused_for_its_first_mistake(api, name, status, detail):
+    body = part(f"Content-Disposition: form-data; name={name}", b"x") * 5000 + b"--b--\r\n"
+    response = api.post(content=body, headers={"Content-Type": PLAIN})
+    assert response.status_code == status
+    assert detail in response.json()["detail"]
+
+
 def test_json_error_lists_only_the_first_unknown_fields_and_every_known_one(api):
     document = {f"field{number}": 0 for number in range(1000)} | {"image_url": "https://example.com", "language": "fr"}
     locations = [error["location"] for error in api.post(json=document).json()["errors"]]
