@@ -44,16 +44,24 @@ class Input(NamedTuple):
     plain: str = ""
     """The title of the input without the variation. A loss that this one has too counts under its factor."""
 
+    @property
+    def quarter(self) -> int:
+        """A number from 1 to 4 that splits a long comparison. An input and its variations have the same one."""
+        return zlib.crc32((self.plain or self.title).encode()) % 4 + 1
+
 
 def is_sampled(title: str, one_in: int) -> bool:
     """Chooses the quick form's inputs. The choice of one does not depend on the others, so counts are stable."""
     return zlib.crc32(title.encode()) % one_in == 0
 
 
-def compare(subject: str, old: Path, new: Path, *, is_long: bool) -> tuple[int, dict[str, list[str]]]:
+def compare(
+    subject: str, old: Path, new: Path, *, is_long: bool, quarter: int | None = None
+) -> tuple[int, dict[str, list[str]]]:
     """Returns the number of inputs, and the titles of those with a less safe answer, by cause."""
     module = import_module(f"tests.regressions.{subject}")
-    inputs = {item.title: item for item in module.generate_inputs((old, new), is_long)}
+    generated = module.generate_inputs((old, new), is_long)
+    inputs = {item.title: item for item in generated if quarter in (None, item.quarter)}
     assert inputs, f"{subject} has no inputs"
     arguments = pickle.dumps([item.arguments for item in inputs.values()])
     with ThreadPoolExecutor() as pool:

@@ -9,8 +9,8 @@ from tests.regressions.comparison import SUBJECTS, compare, list_problems, read_
 pytestmark = pytest.mark.older_release
 
 
-def assert_no_regression(subject: str, *, is_long: bool) -> None:
-    _, causes = compare(subject, RELEASES[-1].root, ROOT, is_long=is_long)
+def assert_no_regression(subject: str, *, is_long: bool, quarter: int | None = None) -> None:
+    _, causes = compare(subject, RELEASES[-1].root, ROOT, is_long=is_long, quarter=quarter)
     if problems := list_problems(causes, read_accepted(subject), is_long=is_long):
         pytest.fail("\n".join(["Fix these differences, or accept them in accepted.toml:", *problems]), pytrace=False)
 
