@@ -45,6 +45,17 @@ class RedisPods(SentinelGroup):
     def run(self, service: str, verb: str) -> bool:
         return self.application.exec(service, "sh", "/etc/redis/server.sh", verb, check=False).returncode == 0
 
+    def expire_password(self, service: str, password: str) -> None:
+        """Runs the last step of a password rotation without its delay."""
+        script = f"""
+            . /etc/redis/common.sh
+            recall
+            OLD_PASSWORD_SECONDS=0
+            old_password={password}
+            expire_old_password 127.0.0.1:{(SERVERS | SENTINELS)[service]}
+        """
+        self.application.exec(service, "timeout", str(WELL_SECONDS), "sh", "-c", script)
+
     def read_log(self, service: str) -> str:
         return self._sh(service, "cat /data/log")
 
@@ -213,3 +224,15 @@ def test_password_rotation_works_with_rolling_restart(pods: RedisPods, folder: P
         assert pods.primary() != FIRST
     finally:
         (folder / "password").write_text(old)
+
+
+@pytest.mark.parametrize("service", [FIRST, "sentinel-0"])
+def test_old_password_expires_although_the_first_request_times_out(pods: RedisPods, service: str) -> None:
+    pods.form_group()
+    assert pods.redis_cli(service, "acl", "setuser", "default", ">former") == "OK"
+    assert pods.redis_cli(service, "auth", "former") == "OK"
+    assert pods.redis_cli(service, "client", "pause", "8000", "all") == "OK"
+    pods.expire_password(service, "former")
+    assert pods.redis_cli(service, "auth", "former").startswith("WRONGPASS")
+    # A request can take effect although its answer is lost, so the loop must also end if the password is gone.
+    pods.expire_password(service, "former")
