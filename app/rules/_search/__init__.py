@@ -76,7 +76,7 @@ def extract_name(query: str) -> str:
 def _strip_noise_words(query: str) -> str:
     if not query:
         return ""
-    text = strip_conditions(normalize_text(query))
+    text = strip_conditions(normalize_text(query)).lstrip()
     for pattern in VOCABULARY.noise:
         text = pattern.sub(" ", text)
     return " ".join(text.split())

@@ -61,6 +61,22 @@ def test_fire_or_gas_is_an_emergency_for_any_item(pattern):
         assert (advice.emergency, may_earn) == (True, False), name
 
 
+@pytest.mark.parametrize("name", ["수은 전지가 든 물건", "동전 전지가 든 시계", "단추형 배터리 들어가는 체중계"])
+def test_thing_with_a_button_cell_gets_its_warning(name):
+    assert WARNINGS["button-cell"].text.ko in search_items(name)[0].warnings
+
+
+@pytest.mark.parametrize("name", ["뜨거운 부탄가스", "캠핑용 가스통 금이 간 거", "butane can about to explode"])
+def test_hot_or_damaged_gas_can_is_not_recycled(name):
+    steps = open_best_match("안 쓴 부탄가스").disposal_steps
+    advice, may_earn = scan("재활용폐기물_금속류", name)
+    assert (open_best_match(name).disposal_steps, advice.disposal_steps, may_earn) == (steps, steps, False)
+
+
+def test_condition_does_not_hide_a_name_that_starts_like_a_question():
+    assert search_items("더러운 재활용되지 않는 재질의 제품")[0].item == "unrecyclable-object"
+
+
 def test_every_method_that_calls_119_is_an_emergency():
     assert [method.id for method in METHODS.values() if method.is_emergency != ("119" in method.category.en)] == []
 
@@ -106,6 +122,9 @@ def test_feature_that_needs_a_battery_decides(rule, name):
         ("swollen battery powered toy", "swollen battery"),
         ("액 새는 리모컨", "건전지 누액"),
         ("corroded flashlight", "건전지 누액"),
+        ("flashlight with rusty batteries", "건전지 누액"),
+        ("녹슨 건전지가 든 리모컨", "건전지 누액"),
+        ("발열이 심한 깔창", "발열이 심한 노트북"),
         ("leaking LED candle", "건전지 누액"),
         ("가스 냄새 나는 가스통", "가스 새는 부탄가스"),
         ("leaking oxygen tank", "가스 새는 부탄가스"),
