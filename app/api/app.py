@@ -116,9 +116,7 @@ def _make_lifespan(settings: ApiSettings) -> Callable[[FastAPI], Any]:
         finally:
             resumer.stop()
             dead_letters.stop()
-            for loop in loops:
-                loop.cancel()
-            await asyncio.gather(*loops, return_exceptions=True)
+            await asyncio.gather(*map(_stop_loop, loops))
             await asyncio.gather(*(asyncio.to_thread(relay.stop) for relay in relays))
             outbox.close()
             services.uploads.close()
@@ -140,6 +138,12 @@ def _threadsafe_fail_scan(scans: ScanStore) -> FailScan:
         return asyncio.run_coroutine_threadsafe(failing, loop).result(_FAIL_SCAN_SECONDS)
 
     return fail_scan
+
+
+async def _stop_loop(loop: asyncio.Task[None]) -> None:
+    """Cancels a task until it ends. A failing clean-up can swallow a cancellation, as can redis-py on Python 3.11."""
+    while loop.cancel():
+        await asyncio.wait([loop], timeout=1)
 
 
 async def _run_forever(run: Callable[[], Awaitable[None]]) -> None:

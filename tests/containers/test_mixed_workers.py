@@ -34,7 +34,7 @@ def old_decoder(tmp_path) -> str:
 
 def test_old_and_new_services_share_a_load(application, scans, model, old_decoder):
     with (
-        run_locally(application, API, RELEASE.root, "app.api", PYTHONPATH=old_decoder),
+        run_locally(application, API, RELEASE.root, "app.api", PYTHONPATH=old_decoder) as api,
         run_locally(application, WORKER, RELEASE.root) as steps,
         run_locally(application, REWARDS, RELEASE.root) as rewards,
     ):
@@ -46,6 +46,8 @@ def test_old_and_new_services_share_a_load(application, scans, model, old_decode
         for task in topology.CHAIN:
             assert f"{task.name} is done" in steps.log + rewards.log
         assert application.metric(WORKER, "scan_tasks_ended_total") > before
+        # On Python 3.11, the shutdown of this release can hang. tests/unit/app/api/test_shutdown.py covers the fix.
+        api.process.kill()
 
 
 def test_retries_pass_between_old_and_new_workers(application, scans, model):

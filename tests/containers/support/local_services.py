@@ -30,7 +30,10 @@ class LocalService:
     def stop(self) -> int:
         """Sends SIGTERM, and returns the exit code."""
         self.process.terminate()
-        return self.process.wait(WELL_SECONDS)
+        try:
+            return self.process.wait(WELL_SECONDS)
+        finally:
+            self.process.kill()  # A service that hangs would take the scans of later tests.
 
 
 @contextmanager
