@@ -72,8 +72,9 @@ def decide_rule(rule: str | None, name: str | None, tags: Sequence[str]) -> str 
         return rule
     item = items[0]
     if any(METHODS[method].rule == rule and damaged is item for method, damaged in replacements.items()):
-        # The rule itself refuses its items once they are broken.
-        return item.rule if _covers_reported_dangers(item, all_tags - {_BROKEN_LAMP_TAG}) else rule
+        # The rule itself refuses its items once they are broken or colored. Only shards explain a broken lamp's tag.
+        explained = {_BROKEN_LAMP_TAG} if "sharp" in item.all_warnings else set()
+        return item.rule if _covers_reported_dangers(item, all_tags - explained) else rule
     is_danger = bool(item.all_warnings) or (item.rule in SPECIAL_RULES and rule not in SPECIAL_RULES)
     has_reason = reading.is_certain and (is_danger or rule is None)
     has_reason = has_reason or _is_known_mistake(item, rule, reading, name, all_tags)

@@ -16,7 +16,7 @@ SPECIAL = {HAZARDOUS, BATTERIES, LAMPS, APPLIANCES}
 AS_SAFE = dict.fromkeys(SPECIAL, SPECIAL) | {HAZARDOUS: SPECIAL - {APPLIANCES}}
 BROKEN_LAMPS = {"broken-fluorescent-lamp", "broken-glass"}
 DANGERS = {tag: warning.id for warning in WARNINGS.values() for tag in warning.tags}
-QUICK_TAGS = (None, "수은_함유")
+QUICK_TAGS = (None, "수은_함유", "조명_깨짐")
 
 
 @pytest.mark.parametrize("language", ["ko", pytest.param("en", marks=pytest.mark.long)])
