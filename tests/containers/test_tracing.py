@@ -41,7 +41,7 @@ def expected_chain(sender: str, task: topology.Task, *later: topology.Task) -> l
     work = [*CALLS_OF_TASK.get(task, []), *(expected_chain(task.worker, *later) if later else [])]
     if task == topology.VISION:
         retry = nest(f"{task.worker}: publish retry.1s:{task.queue}", nest(f"{process}, succeeded, attempt 2", work))
-        attempts = nest(f"{process}, retried, attempt 1", [f"{task.worker}: ask the model, other", *retry])
+        attempts = nest(f"{process}, retried, attempt 1", [f"{task.worker}: ask the model, unknown_error", *retry])
     else:
         attempts = nest(f"{process}, succeeded, attempt 1", work)
     return nest(f"{sender}: publish {task.exchange}:{task.queue}", attempts)
