@@ -76,6 +76,7 @@ def extract_name(query: str) -> str:
 def _strip_noise_words(query: str) -> str:
     if not query:
         return ""
+    # A leading space would make the name's first word look like a question that follows a name.
     text = strip_conditions(normalize_text(query)).lstrip()
     for pattern in VOCABULARY.noise:
         text = pattern.sub(" ", text)

@@ -73,6 +73,20 @@ def test_hot_or_damaged_gas_can_is_not_recycled(name):
     assert (open_best_match(name).disposal_steps, advice.disposal_steps, may_earn) == (steps, steps, False)
 
 
+@pytest.mark.parametrize(
+    ("query", "item"),
+    [
+        ("발열이 있는 장갑", "electronic-device"),
+        ("손상모 헤어스프레이", "hairspray"),
+        ("손상 모발용 헤어스프레이", "hairspray"),
+        ("곰팡이 핀 태블릿", "tablet"),
+    ],
+)
+def test_description_that_only_resembles_a_danger_keeps_the_usual_steps(query, item):
+    match = search_items(query)[0]
+    assert (match.item, match.case) == (item, None)
+
+
 def test_condition_does_not_hide_a_name_that_starts_like_a_question():
     assert search_items("더러운 재활용되지 않는 재질의 제품")[0].item == "unrecyclable-object"
 
