@@ -88,9 +88,14 @@ def policy_to_json(policy: Any) -> Any:
 
 
 def main() -> None:
+    serve(PreviewProvider())
+
+
+def serve(plugin: PreviewProvider) -> None:
+    """Answer the engine's requests until it ends this process."""
     exit_with_engine()
     server = grpc.server(ThreadPoolExecutor(), options=[("grpc.max_receive_message_length", _MESSAGE_BYTES)])
-    provider_pb2_grpc.add_ResourceProviderServicer_to_server(PreviewProvider(), server)
+    provider_pb2_grpc.add_ResourceProviderServicer_to_server(plugin, server)
     port = server.add_insecure_port("127.0.0.1:0")
     server.start()
     print(port, flush=True)  # noqa: T201 - the protocol's handshake

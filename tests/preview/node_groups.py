@@ -1,25 +1,23 @@
-"""A stand-in for Pulumi's AWS plugin, which stores node groups as files in the folder ``NODE_GROUPS``.
+"""Extends the lab's stand-in for Pulumi's AWS plugin, so that it stores node groups as files in ``NODE_GROUPS``.
 
 It follows the real plugin's source: these inputs replace a group, an explicitly named group is deleted before its
 replacement is created, and group names are unique in EKS. Every other resource is updated in place.
 """
 
 import os
-import sys
 import uuid
-from importlib import metadata
 from pathlib import Path
 
-from pulumi.provider.experimental import provider
-from pulumi.provider.experimental.property_value import PropertyValue
-from pulumi.provider.experimental.server import main as serve
+import grpc
+from google.protobuf.empty_pb2 import Empty
+from google.protobuf.json_format import MessageToDict
+from pulumi.runtime.proto import provider_pb2 as provider
 
-from lab.pulumi.plugin import exit_with_engine
+from lab.pulumi.aws import PreviewProvider, serve
 
 NODE_GROUP = "aws:eks/nodeGroup:NodeGroup"
-"""In a request, the type is prefixed with the types of the resource's parents."""
 REPLACING = ("clusterName", "nodeGroupName", "nodeRoleArn", "subnetIds", "amiType", "capacityType")
-COMPUTED = {"arn": PropertyValue("arn"), "name": PropertyValue("name"), "latestVersion": PropertyValue(1.0)}
+COMPUTED = {"arn": "arn", "name": "name", "latestVersion": 1}
 
 
 def file_of(group_id: str) -> Path:
@@ -27,41 +25,37 @@ def file_of(group_id: str) -> Path:
     return Path(os.environ["NODE_GROUPS"]) / group_id
 
 
-class NodeGroups(provider.Provider):
-    async def configure(self, request: provider.ConfigureRequest) -> provider.ConfigureResponse:
-        return provider.ConfigureResponse(accept_secrets=True, supports_preview=True)
+class NodeGroups(PreviewProvider):
+    def Diff(self, request, context):
+        old = MessageToDict(request.olds)
+        changed = [key for key, value in MessageToDict(request.news).items() if old.get(key) != value]
+        replaces = [key for key in changed if key in REPLACING and request.type == NODE_GROUP]
+        changes = provider.DiffResponse.DIFF_SOME if changed else provider.DiffResponse.DIFF_NONE
+        return provider.DiffResponse(changes=changes, replaces=replaces, deleteBeforeReplace=bool(replaces))
 
-    async def check(self, request: provider.CheckRequest) -> provider.CheckResponse:
-        return provider.CheckResponse(inputs=request.new_inputs)
+    def Create(self, request, context):
+        inputs = MessageToDict(request.properties)
+        resource_id = request.name
+        if request.type == NODE_GROUP and not request.preview:
+            resource_id = f"{inputs['clusterName']}:{inputs['nodeGroupName']}"
+            if file_of(resource_id).exists():
+                context.abort(grpc.StatusCode.UNKNOWN, f"ResourceInUseException: {resource_id}")
+            file_of(resource_id).write_text(uuid.uuid4().hex)
+        return provider.CreateResponse(id=resource_id, properties=COMPUTED | inputs)
 
-    async def diff(self, request: provider.DiffRequest) -> provider.DiffResponse:
-        changed = [key for key, value in request.new_inputs.items() if request.old_state.get(key) != value]
-        replaces = [key for key in changed if key in REPLACING and request.type.endswith(NODE_GROUP)]
-        return provider.DiffResponse(changes=bool(changed), replaces=replaces, delete_before_replace=bool(replaces))
+    def Read(self, request, context):
+        if request.type == NODE_GROUP and not file_of(request.id).exists():
+            return provider.ReadResponse()
+        return provider.ReadResponse(id=request.id, properties=request.properties, inputs=request.inputs)
 
-    async def create(self, request: provider.CreateRequest) -> provider.CreateResponse:
-        inputs = request.properties
-        generated_name = request.name
-        if request.type.endswith(NODE_GROUP) and not request.preview:
-            generated_name = f"{inputs['clusterName'].value}:{inputs['nodeGroupName'].value}"
-            if file_of(generated_name).exists():
-                raise RuntimeError(f"ResourceInUseException: {generated_name}")
-            file_of(generated_name).write_text(uuid.uuid4().hex)
-        return provider.CreateResponse(resource_id=generated_name, properties=COMPUTED | inputs)
+    def Update(self, request, context):
+        return provider.UpdateResponse(properties=COMPUTED | MessageToDict(request.news))
 
-    async def read(self, request: provider.ReadRequest) -> provider.ReadResponse:
-        if request.type.endswith(NODE_GROUP) and not file_of(request.resource_id).exists():
-            return provider.ReadResponse(resource_id="")
-        return provider.ReadResponse(request.resource_id, request.properties, request.inputs)
-
-    async def update(self, request: provider.UpdateRequest) -> provider.UpdateResponse:
-        return provider.UpdateResponse(COMPUTED | request.news)
-
-    async def delete(self, request: provider.DeleteRequest) -> None:
-        if request.type.endswith(NODE_GROUP):
-            file_of(request.resource_id).unlink()
+    def Delete(self, request, context):
+        if request.type == NODE_GROUP:
+            file_of(request.id).unlink()
+        return Empty()
 
 
 def main() -> None:
-    exit_with_engine()
-    serve(sys.argv[1:], metadata.version("pulumi-aws"), NodeGroups())
+    serve(NodeGroups())
