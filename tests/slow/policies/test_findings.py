@@ -12,7 +12,13 @@ from eco2._routing.series import NEWEST
 from eco2._routing.vhost import VhostModel
 from tests.containers.support.fates import Fates
 from tests.containers.support.fixes import follow_fixes
-from tests.containers.support.random_topologies import VALUES, drop_refused, generate_objects, generate_publications
+from tests.containers.support.random_topologies import (
+    LARGE,
+    VALUES,
+    drop_refused,
+    generate_objects,
+    generate_publications,
+)
 
 
 def follow_random_messages(seed: int) -> None:
@@ -23,7 +29,8 @@ def follow_random_messages(seed: int) -> None:
         for publication in generate_publications(random, fates.model, 6):
             fates.require_findings(publication)
     for before, after in pairwise(versions):
-        assert list_unreported_drops(after, before) <= list_unreported_drops(before, before), f"seed {seed}"
+        earlier = list_unreported_drops(before, before) | list_hidden_retentions(before.model)
+        assert list_unreported_drops(after, before) <= earlier, f"seed {seed}"
 
 
 def list_unreported_drops(fates: Fates, original: Fates) -> set[tuple[str, str]]:
@@ -31,6 +38,15 @@ def list_unreported_drops(fates: Fates, original: Fates) -> set[tuple[str, str]]
     queues = (queue for name, queue in fates.model.queues.items() if name in original.model.queues)
     drops = (drop for queue in queues for drop in fates.list_drops(queue))
     return {(drop.way, drop.queues[0].name) for drop in drops if not fates.is_announced(drop)}
+
+
+def list_hidden_retentions(model: VhostModel) -> set[tuple[str, str]]:
+    """A queue's own retention applies again when a fix removes a policy's shorter TTL. The fix has not caused it."""
+    return {
+        ("expired", name)
+        for name, queue in model.queues.items()
+        if queue.arguments.get("x-message-ttl") == LARGE and model.settings[queue].get("message-ttl", LARGE) < LARGE
+    }
 
 
 @pytest.mark.parametrize("count", [60, pytest.param(3000, marks=pytest.mark.long)])
