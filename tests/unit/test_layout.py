@@ -1,6 +1,7 @@
 """Tests the project conventions that can be checked automatically."""
 
 import re
+from graphlib import TopologicalSorter
 from pathlib import Path
 
 import grimp
@@ -41,6 +42,16 @@ def test_app_packages_import_no_private_module_of_another_package() -> None:
         for module in graph.find_modules_directly_imported_by(importer)
         if "._" in module and get_owner(module) != get_owner(importer)
     ]
+
+
+def test_modules_have_no_import_cycle() -> None:
+    """Imports within functions count too. Only the import hook may import the package that loads it."""
+    graph = grimp.build_graph(
+        "app", "eco2", "infra", "lab", "policies", exclude_type_checking_imports=True, cache_dir=None
+    )
+    graph.remove_import(importer="eco2._top_level", imported="eco2")
+    imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
+    assert set(TopologicalSorter(imports).static_order()) == graph.modules
 
 
 def test_source_files_exclude_ignored_files_and_environments(tmp_path: Path) -> None:

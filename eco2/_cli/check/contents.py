@@ -11,8 +11,9 @@ from typing import Any
 
 from eco2._cli.check import signs
 from eco2._cli.check.definitions import Part, validate
+from eco2._cli.check.documents import Documents, Span
 from eco2._cli.check.manifests import Manifest, list_manifests
-from eco2._cli.check.parsers import Documents, Span, is_json, load_json, load_yaml
+from eco2._cli.check.parsers import is_json, load_json, load_yaml
 from eco2._cli.check.placeholders import TEMPLATE, needs_rendering, quote_placeholders
 from eco2._cli.check.results import report_unread
 from eco2._routing.definitions_file import FIELDS, is_definitions

@@ -7,7 +7,7 @@ from typing import Any
 import yaml
 from yaml.constructor import SafeConstructor
 
-from eco2._cli.check.parsers import Documents, Span
+from eco2._cli.check.documents import Documents, Span
 from eco2._routing.files import InputError, Position
 from eco2._routing.json_file import convert_numbers
 from infra.library._yaml import SafeLoader
