@@ -125,7 +125,7 @@ def _wait_until_ready(compose: Compose, watch: FailureWatcher) -> None:
                 raise
             time.sleep(0.5)
     pages = list_health_pages(compose.profiles, has_builtin_model=compose.has_builtin_model)
-    watch.run("exec", "-T", "scan-api", "python", "-c", program, str(_READY_SECONDS), *pages)
+    watch.run_readiness_check("exec", "-T", "scan-api", "python", "-c", program, str(_READY_SECONDS), *pages)
 
 
 def list_health_pages(profiles: Collection[str], *, has_builtin_model: bool) -> list[str]:

@@ -126,7 +126,7 @@ def _ensure_watcher(lock_file: Path) -> Path:
 def _follow_logs(compose: Compose, services: Sequence[str], start_inputs: StartInputs) -> None:
     """Shows new log lines, and reports changes that a reload does not apply. Raises ``CliError``."""
     names = ["--names"] if compose.engine == "podman" else []
-    with run_in_background(compose, ["logs", "--follow", "--tail=0", *names, *services], None) as logs:
+    with run_in_background(compose, ["logs", "--follow", "--tail=0", *names, *services]) as logs:
         say("watching app/ for changes. Press Ctrl-C to stop showing the logs")
         while not exits_soon(logs):
             for name in start_inputs.find_changes():

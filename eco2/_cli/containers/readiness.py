@@ -1,7 +1,7 @@
 """Waits until each of the application's services is ready: ``python readiness.py SECONDS URL...``
 
 It runs inside one of the containers, where the services' hostnames resolve. It prints a line as each service becomes
-ready. After the timeout, it prints the reasons and exits with 1. It uses only the standard library.
+ready. After the timeout, it prints the reasons to stderr and exits with 1. It uses only the standard library.
 """
 
 import sys
@@ -36,18 +36,14 @@ def wait_until_ready(seconds: float, urls: list[str]) -> dict[str, str]:
             reasons[url] = find_unready_reason(url)
             if not reasons[url]:
                 del reasons[url]
-                _print_line(f"{urlsplit(url).hostname} is ready after {time.monotonic() - started:.0f} s")
+                sys.stdout.write(f"  {urlsplit(url).hostname} is ready after {time.monotonic() - started:.0f} s\n")
+                sys.stdout.flush()
         time.sleep(_PAUSE_SECONDS)
     return reasons
-
-
-def _print_line(line: str) -> None:
-    sys.stdout.write(f"  {line}\n")
-    sys.stdout.flush()
 
 
 if __name__ == "__main__":
     unready = wait_until_ready(float(sys.argv[1]), sys.argv[2:])
     for url, reason in unready.items():
-        _print_line(f"{urlsplit(url).hostname} is not ready: {reason}")
+        sys.stderr.write(f"{urlsplit(url).hostname} is not ready: {reason}\n")
     sys.exit(bool(unready))

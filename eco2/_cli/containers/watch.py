@@ -1,10 +1,11 @@
 """Watches a project's containers while they start, so that a failure ends the wait and shows the container's log."""
 
+import re
 import subprocess
 import tempfile
 import time
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import IO, NamedTuple
 
@@ -21,6 +22,8 @@ _WAIT_SECONDS = 600
 _FORMAT = (
     '{{index .Config.Labels "com.docker.compose.service"}} {{.RestartCount}} {{.State.ExitCode}} {{.State.StartedAt}}'
 )
+_UNUSABLE_SERVER = re.compile(r'"detail": ?"(rabbitmq|redis|postgres|kafka)\b', re.IGNORECASE)
+"""If a service cannot use a server, the detail of its readiness response begins with that server's name."""
 
 
 class _ContainerState(NamedTuple):
@@ -44,16 +47,41 @@ class FailureWatcher:
 
         Raises ``CliError`` if it fails or times out, or if a container keeps failing.
         """
+        with tempfile.TemporaryFile("w+", errors="replace") as file:
+            output = file if quiet else None
+            if not self._succeeds(arguments, output, output):
+                file.seek(0)
+                raise CliError(f"the application did not start\n{last_lines(file.read())}".rstrip())
+
+    def run_readiness_check(self, *arguments: str) -> None:
+        """Runs a Compose command that starts readiness.py, and raises ``CliError`` like ``run``.
+
+        The error begins with the servers that the services cannot use, because they are the likely cause.
+        """
+        with tempfile.TemporaryFile("w+", errors="replace") as file:
+            if self._succeeds(arguments, None, file):
+                return
+            file.seek(0)
+            reasons = file.read()
+        servers = {server.lower() for server in _UNUSABLE_SERVER.findall(reasons)}
+        raise CliError("\n".join([*self._describe_servers(servers), reasons]).rstrip())
+
+    def _describe_servers(self, servers: Collection[str]) -> Iterator[str]:
+        cause = f", because its services cannot use {' and '.join(sorted(servers))}" if servers else ""
+        yield f"the application did not start{cause}"
+        for container, state in self._latest.items():
+            if state.service in servers:
+                yield f"The log of {state.service} ends with:\n{self._read_log_tail(container)}"
+
+    def _succeeds(self, arguments: Sequence[str], output: IO[str] | None, errors: IO[str] | None) -> bool:
+        """Raises ``CliError`` if the command times out, or if a container keeps failing."""
         deadline = time.monotonic() + _WAIT_SECONDS
-        with tempfile.TemporaryFile("w+", errors="replace") as output:
-            with run_in_background(self._compose, arguments, output if quiet else None) as child:
-                while not exits_soon(child):
-                    self._raise_if_failing()
-                    if time.monotonic() > deadline:
-                        raise CliError(f"the application did not start within {_WAIT_SECONDS} s")
-            if child.returncode:
-                output.seek(0)
-                raise CliError(f"the application did not start\n{last_lines(output.read())}".rstrip())
+        with run_in_background(self._compose, arguments, output, errors) as child:
+            while not exits_soon(child):
+                self._raise_if_failing()
+                if time.monotonic() > deadline:
+                    raise CliError(f"the application did not start within {_WAIT_SECONDS} s")
+        return child.returncode == 0
 
     def describe_failures(self) -> Iterator[str]:
         """Yields the end of the log of each container that has restarted or exited with an error."""
@@ -118,7 +146,7 @@ def watch_for_failures(compose: Compose) -> Iterator[FailureWatcher]:
 
 @contextmanager
 def run_in_background(
-    compose: Compose, argv: Sequence[str], output: IO[str] | None
+    compose: Compose, argv: Sequence[str], output: IO[str] | None = None, errors: IO[str] | None = None
 ) -> Iterator[subprocess.Popen[bytes]]:
     """The command gets its own process group, because Docker's client would leave its Compose plugin running."""
     child = subprocess.Popen(
@@ -127,7 +155,7 @@ def run_in_background(
         env=compose.variables,
         stdin=subprocess.DEVNULL,
         stdout=output,
-        stderr=output,
+        stderr=errors,
         start_new_session=True,
     )
     try:

@@ -1,16 +1,21 @@
 """Tests that a start never waits forever, and that its error includes the logs of the failed containers."""
 
 import os
-from collections.abc import Iterable
+import shlex
+import sys
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from itertools import chain, count, repeat
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
+from app.api.problems import redis_unavailable_error
+from app.runtime import health
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
-from eco2._cli.containers import project, watch
+from eco2._cli.containers import project, readiness, watch
 
 FOREVER = "exec sleep 600"
 
@@ -20,13 +25,13 @@ def quick_polls(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(watch, "_POLL_SECONDS", 0.01)
 
 
-def start(folder: Path, script: str, **states: Iterable[str]) -> None:
-    """Runs ``script`` instead of Compose. Each poll reads each service's next restart count, exit code and start."""
+def fake_compose(folder: Path, **states: Iterable[str]) -> SimpleNamespace:
+    """Runs shell scripts instead of Compose. Each poll reads each service's next restart count, exit code and start."""
     engine = folder / "engine"
     engine.write_text('#!/bin/sh\necho "output of $3"; echo "error of $3" >&2\n')
     engine.chmod(0o755)
     polls = zip(*states.values(), strict=False)
-    compose = SimpleNamespace(
+    return SimpleNamespace(
         engine=engine,
         command_with_profiles=("sh", "-c"),
         checkout=Checkout(folder),
@@ -35,8 +40,55 @@ def start(folder: Path, script: str, **states: Iterable[str]) -> None:
         containers=lambda _: list(states),
         run_engine=lambda *_: "\n".join(map(" ".join, zip(states, next(polls), strict=True))),
     )
-    with watch.watch_for_failures(compose) as watching:
+
+
+def start(folder: Path, script: str, **states: Iterable[str]) -> None:
+    with watch.watch_for_failures(fake_compose(folder, **states)) as watching:
         watching.run(script, quiet=True)
+
+
+def fail_readiness_check(folder: Path, url: str) -> list[str]:
+    """Runs the real check against one service, and returns the lines of the error."""
+    compose = fake_compose(folder, rabbitmq=repeat("0 0 now"), redis=repeat("0 0 now"), postgres=repeat("0 0 now"))
+    with pytest.raises(CliError) as error, watch.watch_for_failures(compose) as watching:
+        watching.run_readiness_check(shlex.join([sys.executable, readiness.__file__, "1", url]))
+    return str(error.value).splitlines()
+
+
+@contextmanager
+def serve_health(state: health.Health) -> Iterator[str]:
+    with health.serve(state, 0) as server:
+        try:
+            yield f"http://127.0.0.1:{server.server_port}/readyz"
+        finally:
+            server.shutdown()
+
+
+def test_slow_broker_is_named_first_with_its_log(tmp_path: Path) -> None:
+    with serve_health(health.ConsumerHealth()) as url:
+        lines = fail_readiness_check(tmp_path, url)
+    assert lines[:-1] == [
+        "the application did not start, because its services cannot use rabbitmq",
+        "The log of rabbitmq ends with:",
+        "    output of rabbitmq",
+        "    error of rabbitmq",
+        '127.0.0.1 is not ready: {"status": "unavailable", "detail": "rabbitmq: not connected"}',
+    ]
+
+
+@pytest.mark.parametrize(
+    ("complaint", "servers"),
+    [
+        ("postgres: does not answer", ["postgres"]),
+        (redis_unavailable_error("is unavailable").detail, ["redis"]),
+        ("the block list is not loaded: it needs the broker and Redis", []),
+    ],
+)
+def test_only_the_log_of_an_unusable_server_is_shown(tmp_path: Path, complaint: str, servers: list[str]) -> None:
+    with serve_health(SimpleNamespace(is_ready=False, complaint=complaint)) as url:
+        lines = fail_readiness_check(tmp_path, url)
+    assert [line.split()[-1] for line in lines if "output of" in line] == servers
+    assert complaint in lines[-2]
 
 
 def test_crash_loop_fails_start_with_log(tmp_path: Path) -> None:
