@@ -18,9 +18,3 @@ def assert_no_regression(subject: str, *, is_long: bool, quarter: int | None = N
 @pytest.mark.parametrize("subject", SUBJECTS)
 def test_no_sampled_answer_is_less_safe(subject: str) -> None:
     assert_no_regression(subject, is_long=False)
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("subject", [subject for subject in SUBJECTS if subject != "search"])
-def test_no_answer_is_less_safe(subject: str) -> None:
-    assert_no_regression(subject, is_long=True)

@@ -1,0 +1,13 @@
+"""Compares a quarter of all combinations. Together, they take too long for one piece of the long tests."""
+
+import pytest
+
+from tests.regressions.comparison import SUBJECTS
+from tests.slow.test_regressions import assert_no_regression
+
+pytestmark = [pytest.mark.older_release, pytest.mark.long]
+
+
+@pytest.mark.parametrize("subject", SUBJECTS)
+def test_no_answer_is_less_safe(subject: str) -> None:
+    assert_no_regression(subject, is_long=True, quarter=3)
