@@ -321,7 +321,7 @@ from app.character.catalogue.snapshot import Row, Snapshot
 from app.character.database import create_database
 from app.character.decisions import Decisions
 from app.character.migrate import migrate
-from app.domain.rewards import RewardRequest
+from app.character.rewards import RewardRequest
 from app.events import RewardGranted
 from app.savers.saving import save_ownerships, save_user_characters
 from app.settings import PostgresSettings
@@ -338,7 +338,7 @@ for scan in map(RewardRequest.model_validate_json, sys.argv[1:]):
     for save in (save_ownerships, save_user_characters):
         save(database)([granted])
 """
-"""A program that handles rewarded scans as Character, reward-worker and the batch workers do."""
+"""Handles rewarded scans as Character, reward-worker and the batch workers do. It imports the old releases' modules."""
 
 
 @pytest.mark.long
