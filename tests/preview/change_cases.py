@@ -40,8 +40,8 @@ RENAMED = {"name": "renamed", "opts": pulumi.ResourceOptions(aliases=[pulumi.Ali
 KAFKA = {"eventBus": "kafka", "kafkaConnectImage": "registry.example/connect:1", "kafkaReplicas": 3}
 TLS = {"tls_secret": "tls", "tls_ca": os.environ.get("CA", "")}
 DELETION = "would delete the exchange 'events'"
-"""This refusal ends the program, so test_shared_objects.py tests it alone."""
-VHOST_NAMESPACE = contextvars.ContextVar("namespace", default="mq")
+"""This refusal ends the program, so it is tested alone."""
+BROKER_NAMESPACE = contextvars.ContextVar("namespace", default="mq")
 """Each case has its own, because the cases would otherwise share their queues."""
 
 
@@ -256,12 +256,12 @@ CASES = [
 
 
 def app(name: str = "shop", broker: str = "mq", cluster: eco2.Cluster = CLUSTER, **arguments: Any) -> None:
-    existing = eco2.RabbitMQ.existing(broker, namespace="mq", cluster=cluster)
+    existing = eco2.RabbitMQ.existing(broker, namespace=BROKER_NAMESPACE.get(), cluster=cluster)
     eco2.CeleryApp(name, broker=existing, **{"image": "registry.example/shop:1", "app": "shop:app", **arguments})
 
 
 def vhost(name: str = "shop", broker: str = "mq", **arguments: Any) -> None:
-    existing = eco2.RabbitMQ.existing(broker, namespace=VHOST_NAMESPACE.get(), cluster=CLUSTER)
+    existing = eco2.RabbitMQ.existing(broker, namespace=BROKER_NAMESPACE.get(), cluster=CLUSTER)
     eco2.Vhost(name, broker=existing, **{"queues": [eco2.Queue(name="orders")], **arguments})
 
 
@@ -306,7 +306,7 @@ DECLARE: dict[str, Callable[..., object]] = {
 def declare(number: int, is_changed: bool) -> None:
     """Declares a case below a root of its own, which puts its number into every URN."""
     example = CASES[number]
-    VHOST_NAMESPACE.set(f"mq{number}")
+    BROKER_NAMESPACE.set(f"mq{number}")
     set_root_resource(pulumi.ComponentResource(f"case:{number}:Case", "case"))
     given = {**example.before, **(example.after if is_changed else {})}
     arguments = {key: value() if callable(value) else value for key, value in given.items()}

@@ -14,7 +14,7 @@ from eco2._cli.preview.report import Report, Section
 from eco2._engine.events import Events
 from tests.certificates import Authority
 from tests.preview import change_cases
-from tests.preview.change_cases import CASES
+from tests.preview.change_cases import CASES, DELETION
 from tests.preview.offline_stack import EFFECTS, ONLY_WARN, UP, offline_stack
 from tests.preview.repository import COMMIT, create_small_project
 from tests.unit.conftest import ROOT, read_config
@@ -102,6 +102,13 @@ def test_report_predicts_deletions_and_replacements(predict, tmp_path: Path, cou
 @pytest.mark.long
 def test_report_has_the_refusals_of_a_real_state(predict) -> None:
     """test_change_effects.py expects the same refusals from a deployed stack."""
-    numbers = choose_cases(None, Effect.REFUSED)
+    numbers = [number for number in choose_cases(None, Effect.REFUSED) if CASES[number].refusal != DELETION]
     _, events = predict(numbers, ONLY_WARN)
     assert [str(CASES[number]) for number in numbers if CASES[number].refusal not in str(events.warnings)] == []
+
+
+@pytest.mark.long
+def test_report_blocks_the_deletion_of_a_needed_exchange(predict) -> None:
+    report, _ = predict([number for number, case in enumerate(CASES) if case.refusal == DELETION])
+    assert report.is_blocked
+    assert DELETION in report.text()
