@@ -142,6 +142,7 @@ def test_alerts_use_metrics_that_include_delayed_messages(vhost: LiveVhost, lone
         take(vhost, queue.name, "reject_requeue_true")
     [endpoint] = stack.one("ServiceMonitor", "shop-vhost", "mq").spec["endpoints"]
     values = {"messages": 1, "messages_unacked": 0, "messages_bytes": 1, "messages_unacked_bytes": 0, "consumers": 0}
+    values |= {"messages_ready": 1, "messages_ready_bytes": 1}
     rules = stack.one("PrometheusRule", "shop-rabbitmq-vhost", "mq")
     assert set(re.findall(r"rabbitmq_detailed_queue_(\w+)", json.dumps(rules.spec))) == {
         *values,
@@ -149,6 +150,8 @@ def test_alerts_use_metrics_that_include_delayed_messages(vhost: LiveVhost, lone
     }
     expected = {(queue.name, metric): value for queue in queues for metric, value in values.items()}
     expected |= {(f"dlq.{queue.name}", metric): 0 for queue in queues for metric in values}
+    if vhost.can_delay:  # Its ready bytes let the alert on held dead letters ignore a delayed message.
+        expected["new", "messages_ready"] = 0
     url = f"http://127.0.0.1:{lone_broker.metrics_port}{endpoint['path']}"
 
     def scrape() -> dict[tuple[str, str], float]:
