@@ -150,7 +150,8 @@ def test_alerts_use_metrics_that_include_delayed_messages(vhost: LiveVhost, lone
     }
     expected = {(queue.name, metric): value for queue in queues for metric, value in values.items()}
     expected |= {(f"dlq.{queue.name}", metric): 0 for queue in queues for metric in values}
-    if vhost.can_delay:  # Its ready bytes let the alert on held dead letters ignore a delayed message.
+    # A delayed message is not ready, but its bytes are. The alert on held dead letters relies on this difference.
+    if vhost.can_delay:
         expected["new", "messages_ready"] = 0
     url = f"http://127.0.0.1:{lone_broker.metrics_port}{endpoint['path']}"
 
