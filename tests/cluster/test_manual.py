@@ -55,7 +55,7 @@ def placeholders(
     left = (DEAD, ARCHIVE, topology.UNROUTED_QUEUE, topology.dead_letter_queue(webhook.queue))
     wait_for("the dead letters", lambda: all(map(broker.messages, left)))
     pod = shell.ready_pods("scan", "reward-worker")[0]["metadata"]["name"]
-    yield {"ID": scan, "QUEUE": QUEUE, "NAMESPACE": "scan", "POD": pod, "PORT": "9000", "BROKER": f"{BROKER_PODS}-0"}
+    yield manual.placeholder_values(scan, pod)
     for queue in left:
         broker.purge(queue)
 

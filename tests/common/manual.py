@@ -8,6 +8,8 @@ import re
 import textwrap
 from collections.abc import Iterator, Mapping
 
+from app import topology
+from lab.clients.brokers import BROKER_PODS
 from tests.common.clients import ROOT
 
 _USAGE_ONLY = ROOT / "docs" / "reference" / "commands.md"
@@ -146,6 +148,19 @@ def string_literals() -> Iterator[str]:
             for node in ast.walk(ast.parse(file.read_text())):
                 if isinstance(node, ast.Constant) and isinstance(node.value, str):
                     yield node.value
+
+
+def placeholder_values(scan: str, pod: str) -> dict[str, str]:
+    """Returns a value for each placeholder in the ``READ_ONLY`` and ``FORWARDS`` commands."""
+    return {
+        "BROKER": f"{BROKER_PODS}-0",
+        "DAY": "2026-01-01",
+        "ID": scan,
+        "NAMESPACE": "scan",
+        "POD": pod,
+        "PORT": "9000",
+        "QUEUE": topology.VISION.queue,
+    }
 
 
 def fill_placeholders(command: str, values: Mapping[str, str]) -> str:

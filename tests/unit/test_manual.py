@@ -25,6 +25,13 @@ def test_documented_commands_are_tested_or_exempted() -> None:
     assert not unknown, UNTESTED_MESSAGE.format(commands="\n".join(unknown))
 
 
+def test_each_placeholder_in_automatically_tested_commands_has_a_value() -> None:
+    values = manual.placeholder_values(scan="a-scan", pod="a-pod")
+    commands = [*manual.matching(manual.READ_ONLY), *manual.matching(manual.FORWARDS)]
+    filled = [manual.fill_placeholders(command, values) for command in commands]
+    assert "kubectl -n scan describe pod a-pod" in filled
+
+
 def test_django_tutorial_shows_the_program_that_eco2_init_writes() -> None:
     program = (ROOT / "examples" / "django" / "stacks" / "__main__.py").read_text().partition('"""\n\n')[2]
     assert f"```python\n{program}```" in (ROOT / "docs" / "tutorials" / "celery-app.md").read_text()
