@@ -51,6 +51,7 @@ LAB_SETTINGS = (
     "imagePullPolicy",
     "storageClass",
     "kubernetesApiCidrs",
+    "topologyOperatorVersion",
 )
 BACKLOG, BACKLOG_SECONDS = 24, 10
 """One worker would need two minutes for this backlog."""
