@@ -33,6 +33,26 @@ CONCURRENCY = 6
 """These commands spend most of their time waiting for processes to start."""
 
 
+def hold_a_dead_letter(shell: Shell, broker: Broker) -> None:
+    """Lets a message expire in a temporary queue whose dead-letter exchange is missing, until a broker logs that."""
+    name = "test.held"
+    path = f"/api/queues/{broker.vhost}/{name}"
+    arguments = {
+        "x-queue-type": "quorum",
+        "x-message-ttl": 1,
+        "x-overflow": "reject-publish",
+        "x-dead-letter-strategy": "at-least-once",
+        "x-dead-letter-exchange": "missing",
+    }
+    logs = ("logs", "--namespace=rabbitmq", "--selector=app.kubernetes.io/component=rabbitmq", "--tail=-1")
+    broker.http.put(path, json={"durable": True, "arguments": arguments}).raise_for_status()
+    try:
+        broker.publish("amq.default", name, "held")
+        wait_for("the broker's warning", lambda: "Cannot forward" in shell.kubectl(*logs), every_seconds=1)
+    finally:
+        broker.http.delete(path).raise_for_status()
+
+
 @pytest.fixture(scope="module")
 def placeholders(
     shell: Shell, scans: Scans, broker: Broker, model_client: ModelControl, photos: list[Path]
@@ -41,6 +61,7 @@ def placeholders(
 
     The model has rejected a key, a scan has failed, a webhook is malformed, and there are dead letters of each kind.
     """
+    hold_a_dead_letter(shell, broker)
     with model_client.set(fault="error401"):
         waiting = scans.submit(photos[0])
         wait_for("the key to be refused", lambda: scans.status(waiting)["waiting"])
