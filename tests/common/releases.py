@@ -51,6 +51,7 @@ RELEASES = (
     Release("330062b964ed55da7a90968dc3b7bba5cbc74cba"),
     Release("d12de3e0d95734bc880809fc47511a82b3b7b262"),
     Release("6028e3a4558e3080bca57f9ce96250bc49aacce8"),
+    Release("6446a49dedf287386b431fce804a624a2b9b52d5"),
 )
 POSTGRES_FORMATS = {
     1: RELEASES[0],
