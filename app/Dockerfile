@@ -21,12 +21,10 @@ RUN python -m compileall -q -x '/(site-packages|test|idlelib|tkinter|turtledemo|
     "$(python -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')"
 COPY --from=packages /opt/app /opt/app
 COPY . /srv/app
-# Pillow caches a block of up to 16 MB for each picture that app/photos/pictures.py prepares concurrently. That saves
-# about a quarter of an upload's CPU time. Larger allocations go back to the kernel, because glibc would otherwise keep
-# hundreds of megabytes per thread.
+# The MALLOC variables make glibc return large allocations, such as downloaded pictures, to the kernel. It would
+# otherwise keep them for each thread.
 ENV PATH=/opt/app/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
     PYTHONUNBUFFERED=1 \
-    PILLOW_BLOCKS_MAX=2 \
     MALLOC_MMAP_THRESHOLD_=8000000 \
     MALLOC_TRIM_THRESHOLD_=16000000
 WORKDIR /srv

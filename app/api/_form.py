@@ -23,6 +23,10 @@ _TEXT_BYTES = 8 * 1024
 _PARTS_MAX = 6
 _PARAMETERS_MAX = 50
 _BOUNDARIES_MAX = 1000
+_BARE_LINE_FEED = (
+    "A header in the form has a line feed without a carriage return. "
+    "End each header line with CRLF, and write a line feed in a file name as %0A"
+)
 _KOREAN = frozenset({b"cp949", b"euc-kr", b"ks_c_5601-1987", b"ms949", b"windows-949"})
 """The names that Windows and Java use for the legacy Korean encoding."""
 
@@ -42,7 +46,8 @@ async def read_form(content_type: str, body: AsyncIterator[bytes], photo: Binary
             for piece in parts.photo_chunks():
                 await file.write(piece)
     except FormParserError as error:
-        raise _broken_form_error(f"The form cannot be read: {error}") from error
+        reason = _BARE_LINE_FEED if "bare LF" in str(error) else f"The form cannot be read: {error}"
+        raise _broken_form_error(reason) from error
     parts.check_complete()
     return parts.text_fields(parameters.get(b"charset", b""))
 

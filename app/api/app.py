@@ -92,6 +92,7 @@ def _make_lifespan(settings: ApiSettings) -> Callable[[FastAPI], Any]:
             webhooks=Webhooks(settings),
             erasure=ErasureStore(redis, ttl_seconds=settings.state_ttl_seconds),
         )
+        services.uploads.start()
         app.state.hub = services.hub
         celery.use_publisher(Publisher(settings, _BROKER_CONNECTIONS))
         outbox = connect_redis(settings, 3, repeats=False)

@@ -13,7 +13,6 @@ from redis.exceptions import OutOfMemoryError, RedisError
 from redis.sentinel import MasterNotFoundError
 from starlette.exceptions import HTTPException
 
-from app.domain.problem import FieldError
 from app.domain.problem import Problem as Problem
 from app.state.replicas import NotReplicated
 
@@ -29,6 +28,13 @@ _REDIS_ERROR_REASONS: Mapping[type, str] = {
 }
 _QUOTED_CHARACTERS = 200
 """The longest part of a request that an error quotes."""
+
+
+class FieldError(BaseModel):
+    """An error in one part of a request."""
+
+    location: str = Field(description="The part, for example `body.image_url` or `header.X-User-ID`.")
+    message: str = Field(description="What is wrong with it.")
 
 
 class ProblemDocument(BaseModel):

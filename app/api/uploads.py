@@ -1,9 +1,11 @@
 """Reads a scan request: a form with a photo (RFC 7578), or a JSON document with an image URL."""
 
+import asyncio
 import hashlib
 import json
 import time
 from collections.abc import AsyncIterator
+from concurrent.futures import ThreadPoolExecutor
 from http import HTTPStatus
 from itertools import islice
 from tempfile import SpooledTemporaryFile
@@ -21,7 +23,8 @@ from app.domain.languages import DEFAULT_LANGUAGE, LANGUAGES, Language
 from app.gateway.public import BODY_BYTES
 from app.gateway.replies import PHOTO_TOO_LARGE
 from app.network.addresses import AddressRefused, check_url
-from app.photos.pictures import DECODERS, PHOTO_FORMATS, DecoderPool, prepare_photo
+from app.photos._pool import DecoderPool, DecodersBusy
+from app.photos._refusals import PHOTO_FORMATS
 from app.state.scans import NewScan
 
 _LANGUAGE_FIELD: TypeAdapter[Language | None] = TypeAdapter(LanguageField)
@@ -84,14 +87,17 @@ class Uploads:
     """Reads scan requests, with a limit on concurrent photos."""
 
     def __init__(self) -> None:
-        self._decoders = DecoderPool()
+        self._decoders = DecoderPool(WAIT_SECONDS)
+        # Each photo has a thread, so that only the pool decides how long it waits.
+        self._threads = ThreadPoolExecutor(_PHOTOS_MAX, thread_name_prefix="photo")
         self._limiter = ConcurrencyLimiter(_PHOTOS_MAX, _too_many_uploads_error)
-        self._pending_photos = 0
-        """The number of photos that are being decoded or waiting for a decoder."""
-        self._last_wait_seconds = 0.0
-        """How long the most recently started photo had waited."""
+
+    def start(self) -> None:
+        """Starts the decoders, so that the first photos do not wait for them."""
+        self._decoders.start()
 
     def close(self) -> None:
+        self._threads.shutdown(wait=False)
         self._decoders.close()
 
     async def read(self, request: Request, user: str, language: Language = DEFAULT_LANGUAGE) -> NewScan:
@@ -104,7 +110,7 @@ class Uploads:
             case "application/json":
                 return await _read_json(request, user, language)
             case "multipart/form-data":
-                if self._pending_photos > DECODERS and self._last_wait_seconds > _BACKLOG_THRESHOLD_SECONDS:
+                if self._decoders.backlog_seconds() > _BACKLOG_THRESHOLD_SECONDS:
                     raise _too_many_uploads_error()
                 # A request that waits here has not read its body yet.
                 async with self._limiter.acquire() as waited_seconds:
@@ -126,7 +132,9 @@ class Uploads:
             language = _parse_form_language(texts.get(LANGUAGE)) or language
             if photo.tell() > _PHOTO_BYTES:
                 raise _too_large_error(PHOTO_TOO_LARGE)
-            digest, jpeg = await self._decode_photo(photo, time.monotonic() - waited_seconds)
+            digest, jpeg = await asyncio.get_running_loop().run_in_executor(
+                self._threads, self._hash_and_prepare_photo, photo, user, time.monotonic() - waited_seconds
+            )
         user_input = _strip_or_none(texts.get(TEXT))
         callback_url = _strip_or_none(texts.get(CALLBACK))
         digest.update((user_input or "").encode())
@@ -141,18 +149,13 @@ class Uploads:
             language=language,
         )
 
-    async def _decode_photo(self, photo: SpooledTemporaryFile[bytes], waits_since: float) -> tuple[Any, bytes]:
-        def decode_unless_expired() -> tuple[Any, bytes]:
-            self._last_wait_seconds = waited_seconds = time.monotonic() - waits_since
-            if waited_seconds > WAIT_SECONDS:
-                raise _too_many_uploads_error()
-            return _hash_and_prepare_photo(photo)
-
-        self._pending_photos += 1
+    def _hash_and_prepare_photo(self, photo: SpooledTemporaryFile[bytes], user: str, since: float) -> tuple[Any, bytes]:
         try:
-            return await self._decoders.run(decode_unless_expired)
-        finally:
-            self._pending_photos -= 1
+            jpeg = self._decoders.prepare(photo, user, since)
+        except DecodersBusy:
+            raise _too_many_uploads_error() from None
+        photo.seek(0)
+        return hashlib.file_digest(photo, "sha256"), jpeg
 
 
 def _parse_form_language(text: str | None) -> Language | None:
@@ -164,13 +167,6 @@ def _parse_form_language(text: str | None) -> Language | None:
 
 def _too_many_uploads_error() -> Problem:
     return overloaded_error("Too many photos are being uploaded. Try again in a moment.", "photos-waiting")
-
-
-def _hash_and_prepare_photo(photo: SpooledTemporaryFile[bytes]) -> tuple[Any, bytes]:
-    photo.seek(0)
-    digest = hashlib.file_digest(photo, "sha256")
-    photo.seek(0)
-    return digest, prepare_photo(cast(BinaryIO, photo))
 
 
 async def _read_limited_body(request: Request, limit_bytes: int, above: str) -> AsyncIterator[bytes]:

@@ -13,7 +13,7 @@ from prometheus_client import Histogram
 from app import rules
 from app.builtin_model.items import CANDIDATES, ITEM_PROMPTS, NO_WASTE_PROMPTS, PROMPTS, TEXT_PROMPT, THING_PROMPTS
 from app.builtin_model.siglip import ImageEncoder, Vectors
-from app.photos.pictures import prepare_photo
+from app.photos._pool import DecoderPool
 from app.rules.advice import Guess
 from app.runtime.caching import cache
 
@@ -56,11 +56,13 @@ class Recogniser:
     def __init__(self, weights: Path, cores: int = 1) -> None:
         load_prompt_vectors()  # Fail at startup if they are outdated, instead of on each scan.
         self._encode = ImageEncoder(weights, cores=cores)
+        self._decoders = DecoderPool()
 
     def __call__(self, photo: bytes) -> Recognition:
         """Raises the API's ``Problem`` for a file that the API would refuse."""
         with _SECONDS.time():
-            return classify_vector(self._encode(Image.open(BytesIO(prepare_photo(BytesIO(photo))))))
+            jpeg = self._decoders.prepare(BytesIO(photo))
+            return classify_vector(self._encode(Image.open(BytesIO(jpeg), formats=["JPEG"])))
 
 
 def classify_vector(vector: Vectors) -> Recognition:

@@ -1,16 +1,8 @@
-"""The exception that rejects a request. It needs no FastAPI, because the built-in model raises it too."""
+"""The exception that rejects a request. It needs only the standard library, because decoders raise it too."""
 
 from dataclasses import dataclass
 from http import HTTPStatus
-
-from pydantic import BaseModel, Field
-
-
-class FieldError(BaseModel):
-    """An error in one part of a request."""
-
-    location: str = Field(description="The part, for example `body.image_url` or `header.X-User-ID`.")
-    message: str = Field(description="What is wrong with it.")
+from typing import Any
 
 
 @dataclass(eq=False)
@@ -22,4 +14,5 @@ class Problem(Exception):
     detail: str
     cause: str | None = None
     retry_after_seconds: int | None = None
-    errors: list[FieldError] | None = None
+    errors: list[Any] | None = None
+    """The API's ``FieldError`` for each invalid part of the request."""

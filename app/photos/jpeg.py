@@ -3,6 +3,7 @@
 import re
 
 JPEG = b"\xff\xd8\xff"
+JPEG_END = b"\xff\xd9"
 SEGMENT = re.compile(rb"\xff+([\xc0-\xcf\xda-\xfe])(..)", re.DOTALL)
 """Matches a segment's header: its type and its length."""
 SCAN = 0xDA
@@ -13,11 +14,6 @@ _RESTARTS = 0xDD
 _MARKER = re.compile(rb"\xff[^\x00\xff]")
 _NON_RESTART_MARKER = re.compile(rb"\xff[^\x00\xff\xd0-\xd7]")
 _COEFFICIENTS = 64
-
-
-def count_scans(jpeg: bytes) -> int:
-    """Returns an upper bound, because appended data can contain the same marker."""
-    return jpeg.count(bytes((0xFF, SCAN)))
 
 
 def truncate_after_last_scan(jpeg: bytes) -> bytes:

@@ -7,16 +7,12 @@ and truncated segments. Viewers display such photos, so the API must accept them
 import re
 import struct
 from collections.abc import Iterator
-from itertools import islice
+from itertools import pairwise
+from typing import NamedTuple
 
-from app.photos.jpeg import JPEG, SCAN
+from app.photos.jpeg import JPEG, JPEG_END, SCAN
 
 PNG = b"\x89PNG\r\n\x1a\n"
-
-_PIECES_MAX = 50_000
-"""Real photos have far fewer segments or chunks."""
-_JPEG_HEAD_BYTES = 1_000_000
-"""The limit of a JPEG's tables and other headers, without its metadata. They normally have less than a kilobyte."""
 
 _JPEG_SEGMENT = re.compile(rb"\xff([\xc0-\xcf\xda-\xfe])(..)", re.DOTALL)
 _JPEG_NOTES = frozenset({0xC8, *range(0xE1, 0xEE), *range(0xEF, 0xFF)})
@@ -25,6 +21,8 @@ _JPEG_NOTES = frozenset({0xC8, *range(0xE1, 0xEE), *range(0xEF, 0xFF)})
 The JFIF (E0) and Adobe (EE) segments are kept: they define the colour encoding.
 """
 _JPEG_EXIF = b"Exif\0\0"
+_JPEG_FRAME = re.compile(rb"\xff[\xc0-\xc2]\0[\x0b\x11\x14]\x08(..)(..)[\1\3\4]", re.DOTALL)
+"""Matches a frame header with its height and width. The pattern is strict, so that other data does not match."""
 
 _PNG_CHUNK = struct.Struct(">I4s")
 _PNG_CHECKSUM_BYTES = 4
@@ -34,60 +32,75 @@ _AVIF_EXIF = re.compile(rb"(infe[\2\3].{3}(?:.{4}|.{6}))Exif", re.DOTALL)
 """Matches the item info entry of the EXIF item: version, flags, id, protection index and type."""
 
 
-def split_metadata(photo: bytes) -> tuple[bytes, bytes]:
-    """Returns the file without metadata, and its EXIF data. Other formats than JPEG, PNG and AVIF are unchanged.
+class _Segment(NamedTuple):
+    kind: int
+    start: int
+    end: int
 
-    Raises ``ValueError`` if the file has so many parts that decoding them would be slow.
-    """
+
+def split_metadata(photo: bytes) -> tuple[bytes, bytes]:
+    """Returns the file without metadata, and its EXIF data. Other formats than JPEG, PNG and AVIF are unchanged."""
     if photo.startswith(JPEG):
-        return _join_segments(_iter_jpeg_segments(photo))
+        return _split_jpeg(photo)
     if photo.startswith(PNG):
-        return _join_segments(_iter_png_chunks(photo))
+        return _split_png(photo)
     if photo[4:8] == b"ftyp":
         # The decoder reads the orientation from another box, and skips items of an unknown type.
         return _AVIF_EXIF.sub(rb"\1skip", photo), b""
     return photo, b""
 
 
-def _join_segments(pieces: Iterator[tuple[bytes, bytes]]) -> tuple[bytes, bytes]:
-    """Joins the pieces of the picture, and keeps the first EXIF data."""
-    first_pieces = list(islice(pieces, _PIECES_MAX + 1))
-    if len(first_pieces) > _PIECES_MAX:
-        raise ValueError("the file has too many parts")
-    return b"".join(picture for picture, _ in first_pieces), next((exif for _, exif in first_pieces if exif), b"")
+def _split_jpeg(photo: bytes) -> tuple[bytes, bytes]:
+    segments = _repair_overflow(photo, list(_iter_jpeg_segments(photo, 2)))
+    headers = b"".join(photo[start:end] for kind, start, end in segments if kind not in _JPEG_NOTES)
+    notes = (photo[start + 4 : end] for kind, start, end in segments if kind in _JPEG_NOTES)
+    exif = next((note for note in notes if note.startswith(_JPEG_EXIF) and note != _JPEG_EXIF), b"")
+    return photo[:2] + headers + photo[segments[-1].end if segments else 2 :], exif.removeprefix(_JPEG_EXIF)
 
 
-def _iter_jpeg_segments(photo: bytes) -> Iterator[tuple[bytes, bytes]]:
-    """Yields each segment's share of the picture and of the EXIF data. Like a decoder, it skips bytes between them."""
-    offset = 2
-    head_bytes = 0
-    yield photo[:offset], b""
-    while segment := _JPEG_SEGMENT.search(photo, offset):
-        kind = segment[1][0]
-        offset = max(segment.end(), segment.start(2) + int.from_bytes(segment[2], "big"))
-        if kind in _JPEG_NOTES:
-            is_exif = photo.startswith(_JPEG_EXIF, segment.end())
-            yield b"", photo[segment.end() + len(_JPEG_EXIF) : offset] if is_exif else b""
-            continue
-        head_bytes += offset - segment.start()
-        if head_bytes > _JPEG_HEAD_BYTES:
-            raise ValueError("the JPEG's headers are too large")
-        yield photo[segment.start() : offset], b""
-        if kind == SCAN:
-            break
-    yield photo[offset:], b""
+def _iter_jpeg_segments(photo: bytes, offset: int) -> Iterator[_Segment]:
+    """Yields the segments up to the first scan's header. Like a decoder, it skips bytes between them."""
+    while header := _JPEG_SEGMENT.search(photo, offset):
+        offset = max(header.end(), header.start(2) + int.from_bytes(header[2], "big"))
+        yield _Segment(header[1][0], header.start(), offset)
+        if header[1][0] == SCAN:
+            return
 
 
-def _iter_png_chunks(photo: bytes) -> Iterator[tuple[bytes, bytes]]:
-    """Yields each chunk's share of the picture and of the EXIF data."""
+def _repair_overflow(photo: bytes, segments: list[_Segment]) -> list[_Segment]:
+    """Extends metadata that is longer than its 16-bit length says, up to the end of the thumbnail in it.
+
+    The thumbnail's segments would otherwise be taken for those of the photo, which has the largest frame in the file.
+    """
+    gaps = (index for index, (before, after) in enumerate(pairwise(segments)) if before.end < after.start)
+    index = next((index for index in gaps if segments[index].kind in _JPEG_NOTES), None)
+    if index is None:
+        return segments
+    frames = _JPEG_FRAME.finditer(photo)
+    largest = max(frames, key=lambda frame: int.from_bytes(frame[1]) * int.from_bytes(frame[2]), default=None)
+    if largest is None:
+        return segments
+    # Segments that lead up to that frame without a gap are the photo's own.
+    starts = {segment.end: segment.start for segment in segments}
+    start = largest.start()
+    while start in starts:
+        start = starts[start]
+    end = photo.rfind(JPEG_END, segments[index].end, start)
+    if end < 0 or JPEG in photo[end:start]:  # The latter is a second picture that follows a complete one.
+        return segments
+    return [*segments[:index], segments[index]._replace(end=end), *_iter_jpeg_segments(photo, end)]
+
+
+def _split_png(photo: bytes) -> tuple[bytes, bytes]:
     offset = len(PNG)
-    yield photo[:offset], b""
-    while offset + _PNG_CHUNK.size <= len(photo):
+    picture = bytearray(PNG)
+    exif = kind = b""
+    while kind != b"IEND" and offset + _PNG_CHUNK.size <= len(photo):
         length, kind = _PNG_CHUNK.unpack_from(photo, offset)
         start = offset
         offset += _PNG_CHUNK.size + length + _PNG_CHECKSUM_BYTES
-        picture = photo[start:offset] if kind in _PNG_PICTURE else b""
-        exif = photo[start + _PNG_CHUNK.size : offset - _PNG_CHECKSUM_BYTES] if kind == b"eXIf" else b""
-        yield picture, exif
-        if kind == b"IEND":
-            break
+        if kind in _PNG_PICTURE:
+            picture += photo[start:offset]
+        elif kind == b"eXIf" and not exif:
+            exif = photo[start + _PNG_CHUNK.size : offset - _PNG_CHECKSUM_BYTES]
+    return bytes(picture), exif

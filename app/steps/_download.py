@@ -6,7 +6,6 @@ Some model servers refuse URLs. Others follow a URL's redirects into the private
 import asyncio
 import socket
 import threading
-from concurrent.futures import ThreadPoolExecutor
 from io import BytesIO
 from ipaddress import ip_address
 from urllib.request import getproxies
@@ -14,16 +13,17 @@ from urllib.request import getproxies
 from app.domain.problem import Problem
 from app.model_client.errors import RETRY, Action, Cause, Decision
 from app.network.addresses import AddressRefused, check_url, is_allowed
+from app.photos._pool import DecoderPool, DecodersBusy
 from app.photos.download import DownloadBlocked, DownloadFailed, download_public_url
-from app.photos.pictures import DECODERS, prepare_photo
 from app.state.record import Reason
 from app.steps.running import StepFailed
 
 _SLOTS = threading.BoundedSemaphore(32)
 """Limits the downloaded pictures in memory, each of which may have 10 MB."""
 _SLOT_SECONDS = 15
-"""How long a scan waits for a slot in the worker, and then again in the broker."""
-_DECODERS = ThreadPoolExecutor(DECODERS, thread_name_prefix="decoder")
+"""How long a scan waits for a slot or a decoder in the worker, and then again in the broker."""
+_DECODERS = DecoderPool(_SLOT_SECONDS)
+_HOLD = Decision(Action.HOLD, Cause.BUSY, _SLOT_SECONDS)
 
 
 def download_photo(url: str, fallback_model: str | None) -> bytes | None:
@@ -32,11 +32,12 @@ def download_photo(url: str, fallback_model: str | None) -> bytes | None:
     Returns None if the download is blocked here, and the model at the origin ``fallback_model`` may try it instead.
     """
     if not _SLOTS.acquire(timeout=_SLOT_SECONDS):
-        hold = Decision(Action.HOLD, Cause.BUSY, _SLOT_SECONDS)
-        raise StepFailed(Reason.MODEL_UNAVAILABLE, "too many pictures are being downloaded", hold)
+        raise StepFailed(Reason.MODEL_UNAVAILABLE, "too many pictures are being downloaded", _HOLD)
     try:
         content = asyncio.run(download_public_url(url))
-        return _DECODERS.submit(prepare_photo, BytesIO(content)).result()
+        return _DECODERS.prepare(BytesIO(content))
+    except DecodersBusy:
+        raise StepFailed(Reason.MODEL_UNAVAILABLE, "too many pictures are being decoded", _HOLD) from None
     except DownloadFailed as failure:
         if isinstance(failure, DownloadBlocked) and fallback_model and _is_public_server(fallback_model):
             return None

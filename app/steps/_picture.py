@@ -18,7 +18,7 @@ def picture_url(inputs: StepInput) -> str:
     models = clients.models()
     if models.downloader is ImageDownloader.MODEL:
         return inputs.image_url
-    # Loading aiohttp and Pillow would slow the start of workers that get only uploads.
+    # Loading aiohttp would slow the start of workers that get only uploads.
     from app.steps._download import download_photo
 
     photo = download_photo(inputs.image_url, models.origin if models.downloader is ImageDownloader.AUTO else None)

@@ -8,7 +8,6 @@ It needs Linux and root, to read the CPU times.
 
 import argparse
 import json
-import os
 import subprocess
 import sys
 import tempfile
@@ -28,7 +27,7 @@ from app.rules import RECYCLABLE
 from app.state.record import task_key
 from eco2._base.console import say
 from tests.common.clients import ROOT, wait_for
-from tests.common.processes import frozen, group_seconds
+from tests.common.processes import frozen, group_seconds, process_seconds
 from tests.common.rewards import CELERY, celery_headers, submit_until_accepted, task_body
 from tests.containers.support.application import REWARDS, WORKER, Application, instance_name
 
@@ -98,12 +97,12 @@ def _measure_scans(application: Application, worker: int, template: Message) -> 
             copies.copy(task_key(template.headers["id"]), task_key(scan_id)).hset(task_key(scan_id), "id", scan_id)
         copies.execute()
         channel = connection.default_channel
-        before = _read_cpu_seconds(worker)
+        before = process_seconds(worker)
         with frozen([worker]):
             for scan_id in waiting:
                 channel.basic_publish(_copy_message(template, scan_id), topology.VISION.exchange, topology.VISION.queue)
         wait_for("the scans", have_completed, 3 * TIMEOUT_SECONDS, every_seconds=1)
-    return _read_cpu_seconds(worker) - before
+    return process_seconds(worker) - before
 
 
 def _copy_message(template: Message, scan_id: str) -> Message:
@@ -114,11 +113,6 @@ def _copy_message(template: Message, scan_id: str) -> Message:
         link["options"]["task_id"] = str(uuid.uuid4())
     headers = template.headers | {"id": scan_id, "root_id": scan_id}
     return Message(json.dumps([[scan_id], {}, options]), application_headers=headers, **CELERY)
-
-
-def _read_cpu_seconds(process: int) -> float:
-    user, system = Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()[11:13]
-    return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
 
 
 def measure_slow_database(application: ThrottledApplication, cpus: float) -> Figures:

@@ -25,6 +25,26 @@ def frozen(pids: list[int]) -> Iterator[None]:
                 os.kill(pid, signal.SIGCONT)
 
 
+def list_decoders(parent: int) -> list[int]:
+    """Returns the running decoder processes of a process."""
+    found = []
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):  # the process may have ended
+            if int(_read_stat(int(process.name))[1]) == parent and b"photos" in (process / "cmdline").read_bytes():
+                found.append(int(process.name))
+    return sorted(found)
+
+
+def process_seconds(pid: int) -> float:
+    """Returns the CPU seconds of a process, including the children that have ended."""
+    return sum(map(int, _read_stat(pid)[11:15])) / os.sysconf("SC_CLK_TCK")
+
+
+def _read_stat(pid: int) -> list[str]:
+    """Returns the fields after the program's name."""
+    return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+
+
 @contextmanager
 def memory_within(growth_bytes: int, pids: list[int]) -> Iterator[None]:
     """Asserts that none of these processes exits or grows by more than ``growth_bytes`` during the block."""

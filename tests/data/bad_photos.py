@@ -10,7 +10,7 @@ from PIL import Image
 HERE = Path(__file__).parent
 
 _BOMB_SIDE = 30_000
-_PNG_SIGNATURE = b"\x89PNG\r\n\x1a\n"
+PNG_SIGNATURE = b"\x89PNG\r\n\x1a\n"
 _JPEG_COMMENT = b"\xff\xfe"
 _LONGEST_SEGMENT = 0xFFFF
 
@@ -25,10 +25,15 @@ def oversized_jpeg(size: int = 11 * 1024 * 1024) -> bytes:
 def png(width: int, height: int, rows: bytes) -> bytes:
     """Returns a black-and-white PNG with these dimensions in its header. ``rows`` are compressed unchanged."""
     header = struct.pack(">IIBBBBB", width, height, 1, 0, 0, 0, 0)
-    return _PNG_SIGNATURE + _chunk(b"IHDR", header) + _chunk(b"IDAT", zlib.compress(rows, 9)) + _chunk(b"IEND", b"")
+    return (
+        PNG_SIGNATURE
+        + png_chunk(b"IHDR", header)
+        + png_chunk(b"IDAT", zlib.compress(rows, 9))
+        + png_chunk(b"IEND", b"")
+    )
 
 
-def _chunk(kind: bytes, data: bytes) -> bytes:
+def png_chunk(kind: bytes, data: bytes) -> bytes:
     return struct.pack(">I", len(data)) + kind + data + struct.pack(">I", zlib.crc32(kind + data))
 
 

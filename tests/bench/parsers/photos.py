@@ -1,4 +1,4 @@
-"""The shapes of photos. They are decoded in threads, but two of them occupy all decoders of a process."""
+"""The shapes of photos. The main decoder prepares them, so its limits apply."""
 
 import os
 import re
@@ -8,27 +8,31 @@ from io import BytesIO
 
 from PIL import Image
 
+import app.photos.pictures  # noqa: F401 (registers the HEIF format)
 from app.domain.problem import Problem
-from app.photos.pictures import prepare_photo
+from app.photos._decoder import Decoder
+from app.photos._pool import MAIN_LIMITS
 from tests.bench.parsers.measuring import Subject, fill
 from tests.bench.parsers.requests import PHOTO
 from tests.common.clients import ROOT
+from tests.common.processes import list_decoders, process_seconds
+from tests.data.costly_photos import slow_tiff, tall_png
 
 ROOM = PHOTO - 100_000
+DECODER = Decoder(MAIN_LIMITS)
 
 
 def prepare(photo: bytes) -> str:
     assert len(photo) <= PHOTO
     try:
-        prepare_photo(BytesIO(photo))
+        DECODER.prepare(photo)
     except Problem as problem:
         return problem.cause or problem.name
     return "accepted"
 
 
 def cpu_seconds() -> float:
-    """Includes the process that decodes an AVIF."""
-    return sum(os.times()[:4])
+    return sum(map(process_seconds, [os.getpid(), *list_decoders(os.getpid())]))
 
 
 def encode(picture: Image.Image, format: str, **options: object) -> bytes:
@@ -94,6 +98,8 @@ def other_shapes(small: Image.Image) -> dict[str, bytes]:
     chunks = webp[12:] + fill(b"JUNK\0\0\0\0", ROOM)
     shapes["a WebP with empty chunks"] = b"RIFF" + struct.pack("<I", len(chunks) + 4) + b"WEBP" + chunks
     shapes["a TIFF whose entries overlap"] = exif
+    shapes["a TIFF whose strips overlap"] = slow_tiff()
+    shapes["a PNG of one column"] = tall_png()
     bmp_head = struct.pack("<2sIIIIiiHHIIiiII", b"BM", 0, 0, 62, 40, 6000, 6000, 1, 8, 1, 0, 0, 0, 2, 0) + b"abc\0def\0"
     for name, data in {
         "runs of one pixel": b"\1\1",

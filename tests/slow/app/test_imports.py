@@ -19,7 +19,7 @@ app.Worker()
 """
 
 PROGRAMS = {
-    "scan-api": ("import app.api.__main__", {"celery", "fastapi", "grpc", "PIL", "redis"}),
+    "scan-api": ("import app.api.__main__", {"celery", "fastapi", "grpc", "redis"}),
     "scan-worker": (REGISTERED_WORKER.format(kind="scan"), {"celery", "redis"}),
     "reward-worker": (REGISTERED_WORKER.format(kind="reward"), {"celery", "grpc", "redis"}),
     "webhook-worker": (REGISTERED_WORKER.format(kind="webhook"), {"aiohttp", "celery", "redis"}),
@@ -27,6 +27,7 @@ PROGRAMS = {
     "savers": ("import app.savers.__main__", {"sqlalchemy"}),
     "authz": ("import app.authz.__main__", {"grpc", "redis"}),
     "model": ("import app.builtin_model.__main__", {"aiohttp", "PIL"}),
+    "decoder": ("import app.photos._child", {"PIL"}),
     "celery-beat": ("from app.celery import app; app.Beat()", {"celery", "redis"}),
 }
 

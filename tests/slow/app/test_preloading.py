@@ -26,9 +26,7 @@ def use():
 """
 
 FIRST_PHOTO = f"""
-from app.photos.pictures import DecoderPool, prepare_photo
-
-decoders = DecoderPool()
+from app.photos.pictures import prepare_photo
 
 def use():
     with open({str(PHOTO)!r}, "rb") as photo:

@@ -1,17 +1,15 @@
-import asyncio
 import io
 import os
 import random
 import struct
 import zlib
-from functools import cache, partial
+from functools import cache
 
 import pytest
 from PIL import Image, ImageDraw, ImageFilter, PngImagePlugin
 
 from app.api.problems import Problem
-from app.photos.pictures import LONGEST_SIDE, DecoderPool, bytes_per_pixel, prepare_photo
-from tests.common.clients import ROOT
+from app.photos.pictures import LONGEST_SIDE, prepare_photo
 from tests.common.platforms import linux_only
 from tests.common.processes import memory_within
 
@@ -121,6 +119,24 @@ def test_rotation_tolerates_mistyped_exif(format: str) -> None:
         "green",
     ]
     assert not photo.getexif()
+
+
+@pytest.mark.parametrize("format", ["PNG", "WEBP", "AVIF"])
+def test_transparent_photo_is_rotated(format: str) -> None:
+    picture = scene("RGBA")
+    picture.putpixel((0, 0), (0, 0, 0, 0))
+    assert decoded(prepare_photo(photo_with_mistyped_exif(picture, format))).size == (300, 400)
+
+
+@pytest.mark.parametrize("xmp", ['<a tiff:Orientation="6"/>', "<tiff:Orientation>6</tiff:Orientation>"])
+def test_xmp_orientation_applies_unless_exif_has_one(xmp: str) -> None:
+    notes = PngImagePlugin.PngInfo()
+    notes.add_itxt("XML:com.adobe.xmp", xmp)
+    upright = Image.Exif()
+    upright[ORIENTATION] = 1
+    assert decoded(prepare_photo(encoded(scene(), "PNG", pnginfo=notes))).size == (300, 400)
+    assert decoded(prepare_photo(encoded(scene(), "AVIF", xmp=xmp.encode()))).size == (300, 400)
+    assert decoded(prepare_photo(encoded(scene(), "PNG", pnginfo=notes, exif=upright))).size == (400, 300)
 
 
 def test_png_tolerates_large_or_broken_metadata() -> None:
@@ -245,46 +261,6 @@ def test_unusable_photo_is_rejected(file: io.BytesIO, status: int) -> None:
     assert refused.value.status == status
 
 
-@pytest.mark.parametrize(
-    ("format", "mode", "options"),
-    [
-        ("JPEG", "RGB", {"progressive": True, "subsampling": 0}),
-        ("JPEG", "CMYK", {"progressive": True}),
-        ("PNG", "RGBA", {}),
-        ("PNG", "I;16", {}),
-        ("WEBP", "RGBA", {"method": 0}),
-        ("HEIF", "RGBA", {"enc_params": {"preset": "ultrafast"}}),
-        ("GIF", "P", {"transparency": 0}),
-        ("TIFF", "RGBA", {"compression": "tiff_deflate", "strip_size": 100 * MEGABYTE}),
-        ("BMP", "RGB", {}),
-    ],
-)
-@linux_only
-def test_decoder_stays_within_memory_estimate(format: str, mode: str, options: dict[str, object]) -> None:
-    """The limit is per pixel, so the test does not need the largest photo of each format."""
-    pixels = 4000 * 2000
-    photo = encoded(Image.new(mode, (4000, 2000)), format, **options)
-    expected = pixels * bytes_per_pixel(Image.open(photo))
-    photo.seek(0)
-    with memory_within(expected + 10 * MEGABYTE, [os.getpid()]):
-        prepare_photo(photo)
-
-
-@linux_only
-def test_large_photos_are_decoded_serially() -> None:
-    photo = encoded(Image.new("RGB", (4000, 2500)), "WEBP", method=0).getvalue()
-    decoders = DecoderPool()
-
-    async def prepare_two() -> None:
-        await asyncio.gather(*(decoders.run(partial(prepare_photo, io.BytesIO(photo))) for _ in range(2)))
-
-    try:
-        with memory_within(250 * MEGABYTE, [os.getpid()]):  # One photo needs 160 MB.
-            asyncio.run(prepare_two())
-    finally:
-        decoders.close()
-
-
 @linux_only
 def test_rejected_photo_releases_memory() -> None:
     photo = encoded(Image.new("RGBA", (5000, 4000)), "PNG").getvalue()[:-1000]
@@ -294,21 +270,3 @@ def test_rejected_photo_releases_memory() -> None:
             with pytest.raises(Problem) as refused:
                 prepare_photo(io.BytesIO(photo))
             refusals.append(refused.value)
-
-
-@linux_only
-def test_avif_decompression_bomb_is_rejected() -> None:
-    bomb = (ROOT / "tests" / "data" / "bad" / "hidden-pixels.avif").read_bytes()
-    assert Image.open(io.BytesIO(bomb)).size == (64, 64)
-    with pytest.raises(Problem) as refused:
-        prepare_photo(io.BytesIO(bomb))
-    assert refused.value.cause == "damaged"
-
-
-@linux_only
-def test_decoder_threads_have_lower_priority() -> None:
-    decoders = DecoderPool()
-    try:
-        assert asyncio.run(decoders.run(lambda: os.nice(0))) > os.nice(0)
-    finally:
-        decoders.close()

@@ -9,9 +9,10 @@ import httpx
 import pytest
 
 from app.api import shedding, uploads
-from app.photos.pictures import DECODERS
+from app.photos._decoder import Decoder
 from tests.unit.app.conftest import Api
 
+DECODERS = 2
 HEADERS = {"X-User-ID": "u1", "Content-Type": "multipart/form-data; boundary=b"}
 
 
@@ -73,19 +74,23 @@ class SlowDecoders:
 def decoders(api: Api, monkeypatch: pytest.MonkeyPatch) -> SlowDecoders:
     app: Any = api.client.app
     slow = SlowDecoders(httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://api"))
-    monkeypatch.setattr(uploads, "prepare_photo", slow.prepare)
+    monkeypatch.setattr(Decoder, "prepare", slow.prepare)
     return slow
 
 
-def test_photo_is_not_decoded_after_wait_timeout(decoders: SlowDecoders, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.fixture
+def short_wait(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(uploads, "WAIT_SECONDS", 0.05)
+
+
+def test_waiting_photo_gets_429_while_decoders_stay_busy(short_wait: None, decoders: SlowDecoders) -> None:
     async def act() -> None:
         first = [decoders.post() for _ in range(DECODERS)]
         await decoders.until_begun(DECODERS)
-        monkeypatch.setattr(uploads, "WAIT_SECONDS", 0)
-        late = decoders.post()
+        late = await decoders.post()
+        assert (late.status_code, late.json()["cause"]) == (429, "photos-waiting")
         decoders.may_end.release(DECODERS)
         assert {response.status_code for response in await asyncio.gather(*first)} == {202}
-        assert ((await late).status_code, (await late).json()["cause"]) == (429, "photos-waiting")
         assert decoders.begun == DECODERS
 
     asyncio.run(asyncio.wait_for(act(), 60))

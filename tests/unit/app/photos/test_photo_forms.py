@@ -132,6 +132,7 @@ IMAGE = part("Content-Disposition: form-data; name=image", b"photo")
         pytest.param("multipart/form-data", IMAGE, "names no boundary", id="no boundary"),
         pytest.param("multipart/form-data; boundary=c", IMAGE, "is not in the body", id="another boundary"),
         pytest.param(PLAIN, part("Content-Type: image/png", b"x"), "has no name", id="no name"),
+        pytest.param(PLAIN, IMAGE.replace(b"image\r", b"image"), "End each header line with CRLF", id="line feed"),
         pytest.param(PLAIN, IMAGE[:-2], "in the middle of its field `image`", id="cut off"),
         pytest.param(PLAIN, IMAGE + IMAGE, "more than one field `image`", id="two photos"),
         pytest.param(PLAIN, b"--b--\r\n", "needs a photo in its field `image`", id="empty"),

@@ -1,0 +1,115 @@
+"""Shares two decoder processes among the threads that have a user's photo.
+
+Only the main decoder has the limits for the largest photos, because two such processes would not fit into a pod. While
+it is busy, photos try the spare decoder, whose limits suit an ordinary photo. A photo that fails there waits for the
+main one. Costly photos therefore cannot occupy both decoders for long.
+"""
+
+import threading
+import time
+from bisect import insort
+from concurrent.futures import Future
+from dataclasses import dataclass, field
+from typing import IO
+
+from app.domain.problem import Problem
+from app.photos._decoder import Decoder, DecoderEnded, Limits
+from app.photos._refusals import DAMAGED
+
+MAIN_LIMITS = Limits(memory_bytes=600_000_000, cpu_seconds=6.5)
+SPARE_LIMITS = Limits(memory_bytes=190_000_000, cpu_seconds=1.2)
+"""Together, the memory limits leave the API 280 MB of its default 1 GiB."""
+
+
+class DecodersBusy(Exception):
+    """No suitable decoder became free in time."""
+
+
+@dataclass(eq=False)
+class _Turn:
+    """A photo's place in the queue."""
+
+    client: object
+    since: float
+    needs_main: bool = False
+    decoder: Future[Decoder] = field(default_factory=Future)
+
+
+class DecoderPool:
+    """It is thread-safe. A photo waits for at most ``wait_seconds``, or by default without a limit."""
+
+    def __init__(self, wait_seconds: float | None = None) -> None:
+        self._wait_seconds = wait_seconds
+        self._main = Decoder(MAIN_LIMITS)
+        self._spare = Decoder(SPARE_LIMITS)
+        self._lock = threading.Lock()
+        self._idle = {self._main, self._spare}
+        self._queue: list[_Turn] = []
+
+    def start(self) -> None:
+        """Starts the processes in advance. Otherwise, each starts when a photo needs it."""
+        self._main.start()
+        self._spare.start()
+
+    def close(self) -> None:
+        self._main.close()
+        self._spare.close()
+
+    def backlog_seconds(self) -> float:
+        """Returns the longest current wait of a photo that either decoder could take."""
+        with self._lock:
+            costly = self._list_costly_clients()
+            return next((time.monotonic() - turn.since for turn in self._queue if turn.client not in costly), 0)
+
+    def prepare(self, photo: IO[bytes], client: str | None = None, since: float | None = None) -> bytes:
+        """Returns the result of ``prepare_photo``. Raises ``Problem`` or ``DecodersBusy``.
+
+        ``since`` is the value of ``time.monotonic`` from which the wait counts.
+        """
+        turn = self._join_queue(_Turn(client or object(), since or time.monotonic()))
+        while True:
+            decoder = self._wait_for_decoder(turn)
+            try:
+                photo.seek(0)
+                return decoder.prepare(photo.read())
+            except Problem as problem:
+                # Most codecs report a lack of memory as damage.
+                if decoder is self._main or not (isinstance(problem, DecoderEnded) or problem.cause == DAMAGED):
+                    raise
+                turn = self._join_queue(_Turn(turn.client, turn.since, needs_main=True))
+            finally:
+                with self._lock:
+                    self._idle.add(decoder)
+                    self._assign_decoders()
+
+    def _join_queue(self, turn: _Turn) -> _Turn:
+        with self._lock:
+            insort(self._queue, turn, key=lambda queued: queued.since)
+            self._assign_decoders()
+        return turn
+
+    def _wait_for_decoder(self, turn: _Turn) -> Decoder:
+        timeout = None if self._wait_seconds is None else turn.since + self._wait_seconds - time.monotonic()
+        try:
+            return turn.decoder.result(timeout)
+        except TimeoutError:
+            with self._lock:
+                if turn.decoder.done():
+                    return turn.decoder.result()
+                self._queue.remove(turn)
+                self._assign_decoders()
+            raise DecodersBusy from None
+
+    def _assign_decoders(self) -> None:
+        """Gives each idle decoder to the first photo that may use it. The caller holds the lock."""
+        for decoder in (self._main, self._spare):
+            excluded = self._list_costly_clients() if decoder is self._spare else ()
+            turn = next((turn for turn in self._queue if turn.client not in excluded), None)
+            if turn and decoder in self._idle:
+                self._idle.remove(decoder)
+                self._queue.remove(turn)
+                turn.decoder.set_result(decoder)
+
+    def _list_costly_clients(self) -> set[object]:
+        """Returns the clients with a photo that waits for the main decoder. Their other photos wait for it too."""
+        return {turn.client for turn in self._queue if turn.needs_main}
