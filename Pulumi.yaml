@@ -689,7 +689,7 @@ config:
     description: >-
       CPU and memory of each API pod, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and `memoryLimit`. An
       omitted field falls back to its own setting, such as `apiCpuRequest`. A pod decodes two photos at a time, and
-      large photos need up to 600 MB.
+      large photos need up to 800 MB.
   apiCpuRequest:
     type: string
     default: 250m

@@ -1,5 +1,6 @@
 """Starts a decoder process, gives it photos, and replaces it when one of them ends it."""
 
+import fcntl
 import json
 import logging
 import os
@@ -20,12 +21,15 @@ from app.photos.jpeg import JPEG
 _INHERITED_VARIABLES = ("LD_LIBRARY_PATH", "PYTHONDONTWRITEBYTECODE")
 """All other variables are withheld, because they may hold secrets."""
 _ALLOCATOR = {
+    "PILLOW_BLOCKS_MAX": "2",
     "MALLOC_MMAP_THRESHOLD_": "8000000",
-    "MALLOC_TRIM_THRESHOLD_": "16000000",
+    "MALLOC_TRIM_THRESHOLD_": "24000000",
     "MALLOC_ARENA_MAX": "1",
     "GLIBC_TUNABLES": "glibc.pthread.stack_cache_size=0",
 }
-"""glibc keeps a small photo's memory for the next one, which saves CPU time, and returns the rest to the kernel."""
+"""A child keeps an ordinary photo's memory for the next one, which saves a quarter of the CPU time, and no more."""
+_PIPE_BYTES = 1024 * 1024
+"""Most photos fit into a pipe of this size, so the two processes need not take turns."""
 
 logger = logging.getLogger(__name__)
 
@@ -116,6 +120,10 @@ class _Child:
             os.close(lifeline)
         self._photos = cast(IO[bytes], self._process.stdin)
         self.replies = cast(IO[bytes], self._process.stdout)
+        if sys.platform == "linux":
+            with suppress(PermissionError):  # The user's quota for pipes is used up.
+                for pipe in (self._photos, self.replies):
+                    fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, _PIPE_BYTES)
 
     def accepts(self, photo: bytes) -> bool:
         try:

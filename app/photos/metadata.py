@@ -93,14 +93,14 @@ def _repair_overflow(photo: bytes, segments: list[_Segment]) -> list[_Segment]:
 
 def _split_png(photo: bytes) -> tuple[bytes, bytes]:
     offset = len(PNG)
-    picture = bytearray(PNG)
+    chunks = [PNG]
     exif = kind = b""
     while kind != b"IEND" and offset + _PNG_CHUNK.size <= len(photo):
         length, kind = _PNG_CHUNK.unpack_from(photo, offset)
         start = offset
         offset += _PNG_CHUNK.size + length + _PNG_CHECKSUM_BYTES
         if kind in _PNG_PICTURE:
-            picture += photo[start:offset]
+            chunks.append(photo[start:offset])
         elif kind == b"eXIf" and not exif:
             exif = photo[start + _PNG_CHUNK.size : offset - _PNG_CHECKSUM_BYTES]
-    return bytes(picture), exif
+    return b"".join(chunks), exif

@@ -92,7 +92,7 @@ def _check_url(name: str, url: str) -> None:
 
 @dataclass(frozen=True, kw_only=True)
 class Api(Autoscaled):
-    """The API uses about 200 MB, plus up to 600 MB for decoding: a 10 MB photo can have 50 megapixels."""
+    """The API uses about 200 MB, plus up to 800 MB for its decoder processes."""
 
     component = "api"
     scaling: Annotated[str, Key("apiScaling", one_of(FIXED, HPA))]

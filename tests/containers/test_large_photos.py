@@ -1,29 +1,41 @@
 """Under concurrent maximum-size uploads, the API stays within its pod's memory limit and serves other clients."""
 
 import io
+import os
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from pathlib import Path
 
 import pytest
 from PIL import Image
 
 from tests.common.clients import Scans
+from tests.common.processes import list_decoders
 from tests.containers.support.application import API, Application
+from tests.data.costly_photos import slow_tiff, tall_png
 
 pytestmark = pytest.mark.long
 
-MIB = 1024 * 1024
-DECODING_BYTES = 650 * MIB
-"""The part of the API's 1 GiB memory limit that is available for photos."""
+MEMORY_LIMIT_BYTES = 1024**3
 PROBE_SECONDS = 5
-TRIES = 10
-"""Photos are decoded one at a time, and a client that would wait too long is told to retry."""
+TRIES = 20
+"""Large photos are decoded one at a time, and a client that would wait too long is told to retry."""
 
 
 def photo(mode: str, width: int, height: int, format: str, **options: object) -> bytes:
     file = io.BytesIO()
     Image.new(mode, (width, height)).save(file, format, **options)
     return file.getvalue()
+
+
+def resident_bytes(pids: list[int]) -> int:
+    """Returns an upper bound, because it counts the shared libraries once for each process."""
+    pages = 0
+    for pid in pids:
+        with suppress(OSError):  # A decoder may have ended.
+            pages += int(Path(f"/proc/{pid}/statm").read_text().split()[1])
+    return pages * os.sysconf("SC_PAGESIZE")
 
 
 @pytest.mark.usefixtures("model")
@@ -44,9 +56,17 @@ def test_concurrent_large_uploads_stay_within_memory_limit(scans: Scans, applica
             time.sleep(int(response.headers["retry-after"]))
         return response.status_code
 
-    with application.memory_within(DECODING_BYTES, API), ThreadPoolExecutor(8) as pool:
+    [api] = [pid for pid in application.processes(API) if list_decoders(pid)]
+    restarts = application.restarts(API)
+    peak = 0
+    with ThreadPoolExecutor(10) as pool:
         posted = [pool.submit(post, content) for content in photos * 2]
-        while not all(future.done() for future in posted):
+        costly = [pool.submit(post, content) for content in (tall_png(), slow_tiff())]
+        while not all(future.done() for future in posted + costly):
             assert scans.http.get("/livez").elapsed.total_seconds() < PROBE_SECONDS
-            time.sleep(0.2)
+            peak = max(peak, resident_bytes([api, *list_decoders(api)]))
+            time.sleep(0.05)
     assert [future.result() for future in posted] == [202] * 8
+    assert 202 not in {future.result() for future in costly}
+    assert MEMORY_LIMIT_BYTES / 3 < peak < MEMORY_LIMIT_BYTES
+    assert application.restarts(API) == restarts

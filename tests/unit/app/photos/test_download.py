@@ -10,6 +10,7 @@ from contextlib import suppress
 from functools import partial
 from http.server import BaseHTTPRequestHandler
 from io import BytesIO
+from unittest.mock import Mock
 from urllib.parse import unquote
 
 import pytest
@@ -19,9 +20,11 @@ from app import clients
 from app.model_client.errors import (
     FAIL,
     RETRY,
+    Action,
 )
 from app.network import addresses, resolver
 from app.photos import download as module
+from app.photos._pool import DecoderPool, DecodersBusy
 from app.photos.download import DownloadFailed, download_public_url
 from app.settings import ImageDownloader
 from app.state.record import Reason
@@ -30,6 +33,7 @@ from app.steps._picture import picture_url
 from app.steps.running import StepFailed
 from tests.certificates import Authority
 from tests.common.servers import LocalServer, QuietServer
+from tests.data.costly_photos import tall_png
 
 HOSTS = {"photos.example": "127.0.0.1", "impostor.example": "127.0.0.1", "inside.example": "127.0.0.2"}
 TOO_MUCH = 10 * 1024 * 1024 + 1
@@ -52,6 +56,8 @@ class Handler(BaseHTTPRequestHandler):
                     png = BytesIO()
                     Image.new("RGB", (3000, 1500), "red").save(png, "PNG")
                     self.answer(200, {}, png.getvalue())
+                case "/costly":
+                    self.answer(200, {}, tall_png())
                 case "/slow":
                     self.answer(200, {})
                     for _ in range(100):
@@ -139,6 +145,13 @@ def test_worker_sends_the_model_a_small_jpeg(site, sent_to_model):
     kind, _, content = sent_to_model(f"{site}/to?/photo").partition(",")
     with Image.open(BytesIO(base64.b64decode(content))) as photo:
         assert (kind, photo.format, photo.size) == ("data:image/jpeg;base64", "JPEG", (1024, 512))
+
+
+def test_scan_is_held_while_decoders_are_busy(site, sent_to_model, monkeypatch):
+    monkeypatch.setattr(DecoderPool, "prepare", Mock(side_effect=DecodersBusy))
+    with pytest.raises(StepFailed) as failure:
+        sent_to_model(f"{site}/photo")
+    assert failure.value.decision.action is Action.HOLD
 
 
 @pytest.mark.parametrize("path", ["/to?https://127.0.0.2/", "/status?404", "/text"])
