@@ -27,10 +27,10 @@ def main(memory_bytes: int, cpu_seconds: float, lifeline: int) -> None:
     with suppress(EOFError):
         while True:
             photo = read_message(sys.stdin.buffer)
-            write_message(replies, b"")
+            write_message(replies, BytesIO())
             signal.setitimer(signal.ITIMER_PROF, cpu_seconds)
             signal.alarm(_DEADLOCK_SECONDS)
-            write_message(replies, _prepare_reply(photo))
+            write_message(replies, BytesIO(_prepare_reply(photo)))
             signal.alarm(0)
             del photo
 

@@ -64,7 +64,7 @@ class Decoder:
         if self._child:
             self._child.stop()
 
-    def prepare(self, photo: bytes) -> bytes:
+    def prepare(self, photo: IO[bytes]) -> bytes:
         """Returns the result of ``prepare_photo``. Raises ``Problem``."""
         child = self._send_photo(photo)
         try:
@@ -79,7 +79,7 @@ class Decoder:
         status, name, detail, cause = json.loads(reply)
         raise Problem(HTTPStatus(status), name, detail, cause)
 
-    def _send_photo(self, photo: bytes) -> "_Child":
+    def _send_photo(self, photo: IO[bytes]) -> "_Child":
         """Returns a child that has accepted the photo. One that has died while it was idle costs no photo."""
         if self._child:
             if self._child.accepts(photo):
@@ -125,7 +125,7 @@ class _Child:
                 for pipe in (self._photos, self.replies):
                     fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, _PIPE_BYTES)
 
-    def accepts(self, photo: bytes) -> bool:
+    def accepts(self, photo: IO[bytes]) -> bool:
         try:
             write_message(self._photos, photo)
             read_message(self.replies)

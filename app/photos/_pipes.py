@@ -5,18 +5,23 @@ problem in JSON. Nothing is pickled, so that a photo which takes over a codec ca
 """
 
 import errno
+import os
+import shutil
 from typing import IO
 
 OUT_OF_MEMORY = errno.ENOMEM
 """The exit code of a child that has reached its memory limit."""
 
 _LENGTH_BYTES = 4
+_PIECE_BYTES = 256 * 1024
 _MESSAGE_BYTES_MAX = 16 * 1024 * 1024
 
 
-def write_message(pipe: IO[bytes], message: bytes) -> None:
-    pipe.write(len(message).to_bytes(_LENGTH_BYTES))
-    pipe.write(message)
+def write_message(pipe: IO[bytes], message: IO[bytes]) -> None:
+    """Copies the file in small pieces, because glibc would keep a whole photo's memory for each thread."""
+    pipe.write(message.seek(0, os.SEEK_END).to_bytes(_LENGTH_BYTES))
+    message.seek(0)
+    shutil.copyfileobj(message, pipe, _PIECE_BYTES)
     pipe.flush()
 
 

@@ -70,8 +70,7 @@ class DecoderPool:
         while True:
             decoder = self._wait_for_decoder(turn)
             try:
-                photo.seek(0)
-                return decoder.prepare(photo.read())
+                return decoder.prepare(photo)
             except Problem as problem:
                 # Most codecs report a lack of memory as damage.
                 if decoder is self._main or not (isinstance(problem, DecoderEnded) or problem.cause == DAMAGED):

@@ -25,7 +25,7 @@ DECODER = Decoder(MAIN_LIMITS)
 def prepare(photo: bytes) -> str:
     assert len(photo) <= PHOTO
     try:
-        DECODER.prepare(photo)
+        DECODER.prepare(BytesIO(photo))
     except Problem as problem:
         return problem.cause or problem.name
     return "accepted"

@@ -23,17 +23,18 @@ from tests.data.costly_photos import slow_tiff, tall_png
 
 pytestmark = linux_only
 
-PHOTO = (ROOT / "tests" / "data" / "milk-carton-sideways-gps.jpg").read_bytes()
-PREPARED = prepare_photo(BytesIO(PHOTO))
+PHOTO = BytesIO((ROOT / "tests" / "data" / "milk-carton-sideways-gps.jpg").read_bytes())
+PREPARED = prepare_photo(PHOTO)
 PATIENT = Limits(MAIN_LIMITS.memory_bytes, cpu_seconds=600)
 
 PARENT = """
+from io import BytesIO
 from app.photos._decoder import Decoder, Limits
 from tests.data.costly_photos import slow_tiff
 
 idle, busy = (Decoder(Limits(600_000_000, 600)) for _ in range(2))
 idle.start()
-busy.prepare(slow_tiff())
+busy.prepare(BytesIO(slow_tiff()))
 """
 
 
@@ -66,7 +67,7 @@ def test_child_starts_with_first_photo_and_is_reused(children, decoder):
     assert decoder.prepare(PHOTO) == PREPARED
     [child] = children()
     with pytest.raises(Problem) as refused:
-        decoder.prepare(b"no photo")
+        decoder.prepare(BytesIO(b"no photo"))
     assert (refused.value.status, refused.value.name) == (415, "unsupported-image")
     assert decoder.prepare(PHOTO) == PREPARED
     assert children() == [child]
@@ -84,7 +85,7 @@ def test_exceeded_limit_fails_only_its_photo(children, decoder, create_photo, li
     decoder.prepare(PHOTO)
     [first] = children()
     with pytest.raises(Problem) as refused:
-        decoder.prepare(create_photo())
+        decoder.prepare(BytesIO(create_photo()))
     assert (refused.value.status, refused.value.cause) == (422, "too-many-pixels")
     assert limit in refused.value.detail
     assert has_ended(first)
@@ -93,7 +94,7 @@ def test_exceeded_limit_fails_only_its_photo(children, decoder, create_photo, li
 
 def test_avif_that_hides_its_pixels_is_refused(decoder):
     with pytest.raises(Problem, match="unusable-image"):
-        decoder.prepare((ROOT / "tests" / "data" / "bad" / "hidden-pixels.avif").read_bytes())
+        decoder.prepare(BytesIO((ROOT / "tests" / "data" / "bad" / "hidden-pixels.avif").read_bytes()))
 
 
 @pytest.mark.parametrize("decoder", [SPARE_LIMITS], indirect=True)
@@ -110,7 +111,7 @@ def test_crash_fails_only_its_photo(children, decoder, number, name):
     decoder.prepare(PHOTO)
     [child] = children()
     with ThreadPoolExecutor() as threads:
-        decoding = threads.submit(decoder.prepare, slow_tiff())
+        decoding = threads.submit(decoder.prepare, BytesIO(slow_tiff()))
         wait_until_decoding(child)
         os.kill(child, number)
     assert decoding.exception().cause == "damaged"
@@ -149,7 +150,7 @@ def test_close_ends_busy_child_without_replacing_it(children, decoder):
     decoder.prepare(PHOTO)
     [child] = children()
     with ThreadPoolExecutor() as threads:
-        decoding = threads.submit(decoder.prepare, slow_tiff())
+        decoding = threads.submit(decoder.prepare, BytesIO(slow_tiff()))
         wait_until_decoding(child)
         decoder.close()
     assert isinstance(decoding.exception(), Problem)
@@ -171,5 +172,5 @@ def test_ordinary_photo_passes_while_costly_ones_are_decoded(children, monkeypat
     with ThreadPoolExecutor(3) as threads, closing(DecoderPool()) as pool:
         costly = [threads.submit(pool.prepare, BytesIO(slow_tiff()), "one") for _ in range(3)]
         wait_for("both decoders to start", lambda: len(children()) == 2)
-        assert pool.prepare(BytesIO(PHOTO), "another") == PREPARED
+        assert pool.prepare(PHOTO, "another") == PREPARED
         assert not any(future.done() for future in costly)

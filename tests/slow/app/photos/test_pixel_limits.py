@@ -11,8 +11,8 @@ from PIL import Image
 from app.domain.problem import Problem
 from app.photos._decoder import Decoder
 from app.photos._pool import MAIN_LIMITS, SPARE_LIMITS
-from tests.bench.parsers.photos import encode
 from tests.common.platforms import linux_only
+from tests.slow.app.photos.test_pictures import encoded
 
 pytestmark = linux_only
 
@@ -44,18 +44,18 @@ def decoder():
 )
 def test_photo_at_pixel_limit_is_accepted(decoder, format, mode, megapixels, options):
     side = math.isqrt(megapixels * 1_000_000) // 2 * 2
-    jpeg = decoder.prepare(encode(Image.new(mode, (side, side)), format, **options))
+    jpeg = decoder.prepare(encoded(Image.new(mode, (side, side)), format, **options))
     assert 768 <= Image.open(BytesIO(jpeg)).width <= 1024
 
 
 def test_photo_above_pixel_limit_is_refused(decoder):
     with pytest.raises(Problem) as refused:
-        decoder.prepare(encode(Image.new("1", (9000, 5001)), "PNG"))
+        decoder.prepare(encoded(Image.new("1", (9000, 5001)), "PNG"))
     assert "45,009,000 pixels; the PNG limit is 45,000,000" in refused.value.detail
 
 
 @pytest.mark.parametrize(("format", "options"), [("JPEG", {"progressive": True}), ("PNG", {}), ("HEIF", AS_A_PHONE)])
 def test_phone_photo_fits_into_memory_of_spare_decoder(format, options):
-    photo = encode(Image.new("RGB", (4032, 3024)), format, **options)
+    photo = encoded(Image.new("RGB", (4032, 3024)), format, **options)
     with closing(Decoder(replace(SPARE_LIMITS, cpu_seconds=MAIN_LIMITS.cpu_seconds))) as spare:
         assert Image.open(BytesIO(spare.prepare(photo))).width > 1000

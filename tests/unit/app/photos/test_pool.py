@@ -47,7 +47,7 @@ def scene(monkeypatch):
             self.name = "main" if limits == MAIN_LIMITS else "spare"
 
         def prepare(self, photo):
-            call = Call(self.name, photo, Future())
+            call = Call(self.name, photo.getvalue(), Future())
             scene.calls.put(call)
             return call.reply.result(30)
 
