@@ -19,7 +19,7 @@ pytestmark = pytest.mark.long
 
 MEMORY_LIMIT_BYTES = 1024**3
 PROBE_SECONDS = 5
-TRIES = 20
+TRIES = 50
 """Large photos are decoded one at a time, and a client that would wait too long is told to retry."""
 
 
