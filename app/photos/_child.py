@@ -19,7 +19,7 @@ _DEADLOCK_SECONDS = 120
 """This ends a codec that hangs without using CPU time."""
 
 
-def main(memory_bytes: int, cpu_seconds: float, lifeline: int) -> None:
+def main(memory_bytes: int, cpu_seconds: float, pixel_share: float, lifeline: int) -> None:
     _end_with_parent(lifeline)
     _limit_process(memory_bytes)
     replies = open(os.dup(sys.stdout.fileno()), "wb")  # noqa: SIM115
@@ -30,7 +30,7 @@ def main(memory_bytes: int, cpu_seconds: float, lifeline: int) -> None:
             write_message(replies, BytesIO())
             signal.setitimer(signal.ITIMER_PROF, cpu_seconds)
             signal.alarm(_DEADLOCK_SECONDS)
-            write_message(replies, BytesIO(_prepare_reply(photo)))
+            write_message(replies, BytesIO(_prepare_reply(photo, pixel_share)))
             signal.alarm(0)
             del photo
 
@@ -56,9 +56,9 @@ def _discard_output() -> None:
             os.dup2(nowhere.fileno(), stream.fileno())
 
 
-def _prepare_reply(photo: bytes) -> bytes:
+def _prepare_reply(photo: bytes, pixel_share: float) -> bytes:
     try:
-        return prepare_photo(BytesIO(photo))
+        return prepare_photo(BytesIO(photo), pixel_share)
     except Problem as problem:
         return json.dumps([problem.status, problem.name, problem.detail, problem.cause]).encode()
     except MemoryError:
@@ -66,4 +66,4 @@ def _prepare_reply(photo: bytes) -> bytes:
 
 
 if __name__ == "__main__":
-    main(int(sys.argv[1]), float(sys.argv[2]), int(sys.argv[3]))
+    main(int(sys.argv[1]), float(sys.argv[2]), float(sys.argv[3]), int(sys.argv[4]))

@@ -8,7 +8,7 @@ import signal
 import subprocess
 import sys
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import astuple, dataclass
 from http import HTTPStatus
 from pathlib import Path
 from typing import IO, cast
@@ -40,6 +40,8 @@ class Limits:
     """The limit of the whole process, including Python."""
     cpu_seconds: float
     """The limit for each photo."""
+    pixel_share: float = 1
+    """A photo above this share of its format's pixel limit is declined at once, because it would probably not fit."""
 
 
 class DecoderEnded(Problem):
@@ -104,7 +106,7 @@ class _Child:
     def __init__(self, limits: Limits) -> None:
         lifeline, held_end = os.pipe()
         self._lifeline = open(held_end, "wb")  # noqa: SIM115
-        arguments = map(str, (limits.memory_bytes, limits.cpu_seconds, lifeline))
+        arguments = map(str, (*astuple(limits), lifeline))
         try:
             self._process = subprocess.Popen(
                 [sys.executable, "-m", "app.photos._child", *arguments],

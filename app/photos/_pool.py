@@ -14,10 +14,10 @@ from typing import IO
 
 from app.domain.problem import Problem
 from app.photos._decoder import Decoder, DecoderEnded, Limits
-from app.photos._refusals import DAMAGED
+from app.photos._refusals import DAMAGED, LARGE
 
 MAIN_LIMITS = Limits(memory_bytes=600_000_000, cpu_seconds=6.5)
-SPARE_LIMITS = Limits(memory_bytes=190_000_000, cpu_seconds=1.2)
+SPARE_LIMITS = Limits(memory_bytes=190_000_000, cpu_seconds=1.2, pixel_share=0.35)
 """Together, the memory limits leave the API 280 MB of its default 1 GiB."""
 
 
@@ -32,6 +32,8 @@ class _Turn:
     client: object
     since: float
     needs_main: bool = False
+    is_costly: bool = False
+    """Whether the spare decoder has worked on the photo in vain."""
     decoder: Future[Decoder] = field(default_factory=Future)
 
 
@@ -58,8 +60,8 @@ class DecoderPool:
     def backlog_seconds(self) -> float:
         """Returns the longest current wait of a photo that either decoder could take."""
         with self._lock:
-            costly = self._list_costly_clients()
-            return next((time.monotonic() - turn.since for turn in self._queue if turn.client not in costly), 0)
+            turn = self._find_turn(self._spare)
+            return time.monotonic() - turn.since if turn else 0
 
     def prepare(self, photo: IO[bytes], client: str | None = None, since: float | None = None) -> bytes:
         """Returns the result of ``prepare_photo``. Raises ``Problem`` or ``DecodersBusy``.
@@ -73,9 +75,10 @@ class DecoderPool:
                 return decoder.prepare(photo)
             except Problem as problem:
                 # Most codecs report a lack of memory as damage.
-                if decoder is self._main or not (isinstance(problem, DecoderEnded) or problem.cause == DAMAGED):
+                is_costly = isinstance(problem, DecoderEnded) or problem.cause == DAMAGED
+                if decoder is self._main or not (is_costly or problem.cause == LARGE):
                     raise
-                turn = self._join_queue(_Turn(turn.client, turn.since, needs_main=True))
+                turn = self._join_queue(_Turn(turn.client, turn.since, needs_main=True, is_costly=is_costly))
             finally:
                 with self._lock:
                     self._idle.add(decoder)
@@ -102,13 +105,14 @@ class DecoderPool:
     def _assign_decoders(self) -> None:
         """Gives each idle decoder to the first photo that may use it. The caller holds the lock."""
         for decoder in (self._main, self._spare):
-            excluded = self._list_costly_clients() if decoder is self._spare else ()
-            turn = next((turn for turn in self._queue if turn.client not in excluded), None)
-            if turn and decoder in self._idle:
+            if decoder in self._idle and (turn := self._find_turn(decoder)):
                 self._idle.remove(decoder)
                 self._queue.remove(turn)
                 turn.decoder.set_result(decoder)
 
-    def _list_costly_clients(self) -> set[object]:
-        """Returns the clients with a photo that waits for the main decoder. Their other photos wait for it too."""
-        return {turn.client for turn in self._queue if turn.needs_main}
+    def _find_turn(self, decoder: Decoder) -> _Turn | None:
+        """Returns the first photo that may use the decoder. A client with a costly photo leaves the spare to others."""
+        if decoder is self._main:
+            return next(iter(self._queue), None)
+        costly_clients = {turn.client for turn in self._queue if turn.is_costly}
+        return next((turn for turn in self._queue if not turn.needs_main and turn.client not in costly_clients), None)

@@ -6,6 +6,8 @@ from app.domain.problem import Problem
 
 PHOTO_FORMATS = "JPEG, PNG, WebP, HEIC, AVIF, GIF, TIFF or BMP"
 DAMAGED = "damaged"
+LARGE = "large"
+"""The cause with which the spare decoder declines a photo. No client gets it."""
 
 
 def unsupported_format_error() -> Problem:

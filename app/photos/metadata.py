@@ -78,7 +78,7 @@ def _repair_overflow(photo: bytes, segments: list[_Segment]) -> list[_Segment]:
         return segments
     frames = _JPEG_FRAME.finditer(photo)
     largest = max(frames, key=lambda frame: int.from_bytes(frame[1]) * int.from_bytes(frame[2]), default=None)
-    if largest is None:
+    if largest is None or _is_in_appended_picture(photo, largest.start()):
         return segments
     # Segments that lead up to that frame without a gap are the photo's own.
     starts = {segment.end: segment.start for segment in segments}
@@ -86,9 +86,14 @@ def _repair_overflow(photo: bytes, segments: list[_Segment]) -> list[_Segment]:
     while start in starts:
         start = starts[start]
     end = photo.rfind(JPEG_END, segments[index].end, start)
-    if end < 0 or JPEG in photo[end:start]:  # The latter is a second picture that follows a complete one.
+    if end < 0:
         return segments
     return [*segments[:index], segments[index]._replace(end=end), *_iter_jpeg_segments(photo, end)]
+
+
+def _is_in_appended_picture(photo: bytes, frame: int) -> bool:
+    starts = (match.start() for match in re.finditer(JPEG, photo[:frame]) if match.start() > 0)
+    return any(segment.start == frame for start in starts for segment in _iter_jpeg_segments(photo, start))
 
 
 def _split_png(photo: bytes) -> tuple[bytes, bytes]:

@@ -14,7 +14,7 @@ import pillow_heif
 from PIL import AvifImagePlugin, ExifTags, Image, ImageOps, TiffImagePlugin, WebPImagePlugin  # noqa: F401
 
 from app.domain.problem import Problem
-from app.photos._refusals import DAMAGED, too_many_pixels_error, unsupported_format_error, unusable_image_error
+from app.photos._refusals import DAMAGED, LARGE, too_many_pixels_error, unsupported_format_error, unusable_image_error
 from app.photos.jpeg import JPEG, JPEG_END, truncate_after_last_scan
 from app.photos.metadata import PNG, split_metadata
 
@@ -49,17 +49,17 @@ _MORE_PIXELS = _NOISE + b"".join(bytes((0xFF, restart)) + _NOISE for restart in 
 """Filler that a decoder reads as pixels if the file is truncated, even if it is waiting for a restart marker."""
 
 
-def prepare_photo(file: BinaryIO) -> bytes:
+def prepare_photo(file: BinaryIO, pixel_share: float = 1) -> bytes:
     """Returns an upright JPEG of at most ``LONGEST_SIDE`` pixels, without metadata.
 
-    Raises ``Problem`` or ``MemoryError``.
+    Raises ``Problem`` or ``MemoryError``. A photo above ``pixel_share`` of its format's pixel limit is ``LARGE``.
     """
     upload = file.read()
     if not upload:
         raise unusable_image_error("empty", "The photo is empty: the file has 0 bytes.")
     try:
         photo, exif = split_metadata(upload)
-        picture = _decode_photo(photo)
+        picture = _decode_photo(photo, pixel_share)
         return _encode_upright(picture, _read_orientation(upload, exif or picture.info.get("exif", b"")))
     except (Problem, MemoryError):
         raise
@@ -77,9 +77,9 @@ def prepare_photo(file: BinaryIO) -> bytes:
     raise refusal
 
 
-def _decode_photo(photo: bytes) -> Image.Image:
+def _decode_photo(photo: bytes, pixel_share: float) -> Image.Image:
     try:
-        return _decode_whole(photo)
+        return _decode_whole(photo, pixel_share)
     except OSError:
         if not photo.startswith(JPEG):
             raise
@@ -92,12 +92,15 @@ def _decode_photo(photo: bytes) -> Image.Image:
         return picture
 
 
-def _decode_whole(photo: bytes) -> Image.Image:
+def _decode_whole(photo: bytes, pixel_share: float = 1) -> Image.Image:
     with Image.open(BytesIO(photo), formats=_FORMATS) as picture:
         pixels = picture.width * picture.height
         limit = _get_pixel_limit(picture)
         if pixels > limit:
             raise too_many_pixels_error(f"The photo has {pixels:,} pixels; the {picture.format} limit is {limit:,}")
+        # A JPEG is decoded at a reduced scale, so its pixels say little about its cost.
+        if pixels > limit * pixel_share and picture.format != "JPEG":
+            raise unusable_image_error(LARGE, "The photo is too large for this decoder.")
         return _shrink_picture(picture)
 
 

@@ -11,6 +11,7 @@ from PIL import Image
 from app.domain.problem import Problem
 from app.photos._decoder import Decoder
 from app.photos._pool import MAIN_LIMITS, SPARE_LIMITS
+from app.photos._refusals import LARGE
 from tests.common.platforms import linux_only
 from tests.slow.app.photos.test_pictures import encoded
 
@@ -59,3 +60,9 @@ def test_phone_photo_fits_into_memory_of_spare_decoder(format, options):
     photo = encoded(Image.new("RGB", (4032, 3024)), format, **options)
     with closing(Decoder(replace(SPARE_LIMITS, cpu_seconds=MAIN_LIMITS.cpu_seconds))) as spare:
         assert Image.open(BytesIO(spare.prepare(photo))).width > 1000
+
+
+def test_spare_decoder_declines_large_photo_by_its_header():
+    with closing(Decoder(SPARE_LIMITS)) as spare, pytest.raises(Problem) as declined:
+        spare.prepare(encoded(Image.new("1", (6000, 4000)), "PNG"))
+    assert declined.value.cause == LARGE

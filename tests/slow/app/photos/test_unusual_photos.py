@@ -71,5 +71,7 @@ def test_thumbnail_in_overflowed_exif_does_not_replace_photo(declare, note_bytes
     assert prepared_size(photo[:2] + b"\xff\xe1" + declare(len(exif) + 2).to_bytes(2) + exif + photo[2:]) == (300, 400)
 
 
-def test_larger_picture_after_padded_photo_is_ignored():
-    assert prepared_size(JPEG[:2] + segment(0xE1, turned()) + bytes(9) + JPEG[2:] + PROGRESSIVE) == (16, 32)
+@pytest.mark.parametrize("exif", [b"", segment(0xE1, turned() + JPEG)], ids=["plain", "with a thumbnail"])
+def test_larger_picture_after_padded_photo_is_ignored(exif):
+    padded = JPEG[:2] + segment(0xE1, turned()) + bytes(9) + JPEG[2:]
+    assert prepared_size(padded + PROGRESSIVE[:2] + exif + PROGRESSIVE[2:]) == (16, 32)

@@ -11,7 +11,7 @@ import pytest
 from app.photos import _pool
 from app.photos._decoder import DecoderEnded
 from app.photos._pool import MAIN_LIMITS, DecoderPool, DecodersBusy
-from app.photos._refusals import DAMAGED, too_many_pixels_error, unsupported_format_error, unusable_image_error
+from app.photos._refusals import DAMAGED, LARGE, too_many_pixels_error, unsupported_format_error, unusable_image_error
 from tests.common.clients import wait_for
 
 WAIT_SECONDS = 600
@@ -74,6 +74,16 @@ def test_failure_in_spare_decoder_is_retried_in_main_one(scene, main_reply, prob
     main_reply.set_result(b"")
     scene.expect("main", b"second").set_result(b"jpeg")
     assert second.result(30) == b"jpeg"
+
+
+def test_large_photo_does_not_hold_up_small_one_of_its_client(scene, main_reply):
+    large = scene.send(b"large", "one")
+    scene.expect("spare", b"large").set_exception(unusable_image_error(LARGE, "Declined."))
+    scene.send(b"small", "one")
+    scene.expect("spare", b"small").set_result(b"")
+    main_reply.set_result(b"")
+    scene.expect("main", b"large").set_result(b"jpeg")
+    assert large.result(30) == b"jpeg"
 
 
 def test_failure_in_main_decoder_is_final(scene):
