@@ -245,7 +245,8 @@ class ModelClient:
 
     def _post(self, request: _Request, name: str, deadline: float) -> Completion:
         """Sends one request. ``deadline`` is the deadline on the monotonic clock."""
-        fields = {field: value for field, value in (request | self._fields).items() if value is not None}
+        merged = request | {"stream": False} | self._fields  # Some gateways stream by default.
+        fields = {field: value for field, value in merged.items() if value is not None}
         try:
             response, body = self._endpoint.post(
                 json.dumps(fields, ensure_ascii=False).encode(), deadline, _ANSWER_BYTES + 1
@@ -315,10 +316,16 @@ def _secrets_to_redact(url: SplitResult, api_key: str) -> str:
 
 
 def _parse_completion(body: bytes) -> Completion:
+    """Parses a successful response. Another body is no outage: the call may be billed, and so would every probe."""
     try:
         return Completion.model_validate_json(body)
-    except ValidationError:
-        raise CallFailed(errors.UNKNOWN_ERROR, "its answer is not a chat completion") from None
+    except ValidationError as error:
+        # The error's own text would quote the body.
+        first = error.errors()[0]
+        problem = " ".join(map(str, (*first["loc"], first["msg"])))
+        if body.startswith((b"data:", b"event:")):
+            problem = "it is an event stream"
+        raise CallFailed(errors.RETRY, f"its answer is not a chat completion: {problem}") from None
 
 
 @cache

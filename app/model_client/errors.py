@@ -119,8 +119,12 @@ _PHRASES = {
 _NO_URL_SUPPORT_PHRASES = ("urls are not currently supported", "must be a base64 encoded image")
 _NO_VISION_PHRASES = ("image input is not supported", "this model is missing data required for image input")
 """llama.cpp and Ollama begin their 500 error like this for a model without vision."""
-_CRASH_PHRASES = ("reset before headers", "runner has unexpectedly stopped", "encountered while running the model")
-"""The model's process died during the call. A probe cannot show this: Envoy says it with 503, and Ollama restarts."""
+_CRASH_PHRASES = (
+    *("reset before headers", "enginecore encountered an issue"),
+    *("runner has unexpectedly stopped", "encountered while running the model"),
+)
+"""Envoy, vLLM and Ollama report with these words that the model's process died during the call. A probe cannot show
+this, because it may reach another replica or a restarted process."""
 _PHOTO_CODES = ("invalid_image", "image_parse_error", "invalid_base64", "content_filter", "content_policy")
 _PHOTO_STEMS = ("image", "picture", "media type", "file uri", "filter", "safety", "moderation", "inappropriate")
 _DOWNLOAD_STEMS = ("download", "fetch", "retrieve", "mime type")
