@@ -3,6 +3,7 @@
 import logging
 import threading
 import time
+from functools import partial
 from typing import NamedTuple
 
 from prometheus_client import Counter, Gauge
@@ -44,8 +45,14 @@ class _Refusal(NamedTuple):
     last: float
 
     @property
+    def is_current(self) -> bool:
+        """Whether a scan may still wait for this cause. Otherwise, another worker may have seen the recovery."""
+        return time.monotonic() - self.last < _WAITING_SECONDS
+
+    @property
     def needs_alert(self) -> bool:
-        return self.cause is not Cause.UNREACHABLE or self.last - self.first >= _RESTART_SECONDS
+        is_restart = self.cause is Cause.UNREACHABLE and self.last - self.first < _RESTART_SECONDS
+        return self.is_current and not is_restart
 
 
 class Availability:
@@ -57,6 +64,8 @@ class Availability:
         """The current refusal of each model, by its name."""
         self._log_due: dict[str, float] = {}
         """When to log the next error, for each model that has been unavailable since its last answer."""
+        for cause in _ALARMS.values():
+            MISCONFIGURED.labels(cause).set_function(partial(self._has_alarm, cause))
 
     def record_answer(self, model: str, *, has_fetched: bool) -> None:
         CALLS.labels(model, "answered").inc()
@@ -84,25 +93,19 @@ class Availability:
     def clear_alarm(self, model: str, *, has_fetched: bool) -> None:
         """Clears the alarm. An alarm about image URLs stays while such scans wait, unless this call had a URL."""
         with self._lock:
-            if model not in self._refusals:
-                return
-            cause, _, last = self._refusals[model]
-            if cause is Cause.IMAGE_URL and not has_fetched and time.monotonic() - last < _WAITING_SECONDS:
+            refusal = self._refusals.get(model)
+            if refusal is None or (refusal.cause is Cause.IMAGE_URL and not has_fetched and refusal.is_current):
                 return
             del self._refusals[model]
-            self._update_gauge()
         logger.info("the model %s answers again", model)
 
     def _raise_alarm(self, model: str, cause: Cause, now: float) -> bool:
         """Returns whether the cause is new."""
         before = self._refusals.get(model)
-        is_known = before is not None and before.cause is cause
-        first = before.first if before and is_known and now - before.last < _WAITING_SECONDS else now
-        self._refusals[model] = _Refusal(cause, first, now)
-        self._update_gauge()
+        is_known = before is not None and before.cause is cause and before.is_current
+        self._refusals[model] = _Refusal(cause, before.first if before and is_known else now, now)
         return not is_known
 
-    def _update_gauge(self) -> None:
-        present = {refusal.cause for refusal in self._refusals.values() if refusal.needs_alert}
-        for cause in _ALARMS.values():
-            MISCONFIGURED.labels(cause).set(cause in present)
+    def _has_alarm(self, cause: Cause) -> bool:
+        with self._lock:
+            return any(refusal.cause is cause and refusal.needs_alert for refusal in self._refusals.values())

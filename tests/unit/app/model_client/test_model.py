@@ -16,10 +16,10 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from prometheus_client import REGISTRY
 from pydantic import BaseModel, ConfigDict
 
 from app.model_client import transport
-from app.model_client._availability import MISCONFIGURED
 from app.model_client.chat import ModelClient
 from app.model_client.errors import (
     FAIL,
@@ -200,11 +200,39 @@ def test_invalid_response_is_retryable(server: FakeModelServer, behaviour: Behav
     assert len(server.requests) == 1, "the client retried, although the task does that"
 
 
+@pytest.mark.parametrize(
+    ("body", "cause"),
+    [
+        (b'data: {"choices": []}\n\ndata: [DONE]\n\n', "it is an event stream"),
+        (b'{"choices": [{"message": {}}]}\n\ndata: [DONE]', "Invalid JSON: trailing characters at line 3 column 1"),
+        (b"<html>", "Invalid JSON: expected value at line 1 column 1"),
+        (b'{"output": "private"}', "choices Field required"),
+        (b'{"choices": []}', "choices List should have at least 1 item after validation, not 0"),
+    ],
+)
+def test_unparsable_output_names_its_cause_and_costs_no_probe(server: FakeModelServer, body: bytes, cause: str) -> None:
+    server.behaviour = respond_with(200, body)
+    failed = failure(server.url)
+    assert (failed.decision, len(server.requests)) == (RETRY, 1)
+    assert str(failed) == f"its answer is not a chat completion: {cause}"
+
+
+@pytest.mark.parametrize(
+    "crash",
+    [
+        pytest.param(respond_with(500, error(message="EngineCore encountered an issue.")), id="vLLM"),
+        pytest.param(respond_with(500, error(message="model runner has unexpectedly stopped")), id="Ollama"),
+        pytest.param(respond_with(503, b"upstream connect error or disconnect/reset before headers"), id="Envoy"),
+    ],
+)
+def test_crash_is_an_interruption_although_another_replica_answers(server: FakeModelServer, crash: Behaviour) -> None:
+    answer = respond_with(200, completion('{"ok": true}'))
+    server.behaviour = lambda request: (crash if UPLOAD in str(server.requests[-1]) else answer)(request)
+    assert failure(server.url).decision == INTERRUPTED
+
+
 UNKNOWN_ERRORS = [
     *(pytest.param(respond_with(status, b"{}"), id=str(status)) for status in (408, 418, 424, 451, 498, 500, 507)),
-    pytest.param(respond_with(500, error(message="EngineCore encountered an issue.")), id="vLLM has crashed"),
-    pytest.param(respond_with(200, b"<html>"), id="no JSON"),
-    pytest.param(respond_with(200, b'{"choices": []}'), id="no completion"),
     pytest.param(respond_with(200, error(code=500)), id="error within 200"),
     pytest.param(lambda request: request.wfile.write(b"Hello\r\n"), id="no HTTP"),
 ]
@@ -299,9 +327,9 @@ def test_configuration_errors_raise_misconfigured(server: FakeModelServer, behav
 
 
 def test_invalid_key_is_logged_once_until_fixed(server: FakeModelServer, caplog: pytest.LogCaptureFixture) -> None:
-    def count_logged() -> tuple[int, float]:
+    def count_logged() -> tuple[int, float | None]:
         lines = [record for record in caplog.records if record.levelname == "ERROR" and "key" in record.getMessage()]
-        return len(lines), MISCONFIGURED.labels(Cause.KEY)._value.get()
+        return len(lines), REGISTRY.get_sample_value("scan_model_misconfigured", {"cause": Cause.KEY})
 
     caplog.set_level("INFO")
     with closing(ModelClient(base_url=server.url, api_key="secret", timeout_seconds=PATIENT_SECONDS)) as client:
@@ -526,13 +554,13 @@ def test_invalid_request_error_hides_secrets(server: FakeModelServer, query: str
 def test_uploads_do_not_clear_image_url_alert(
     server: FakeModelServer, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def alert_after_a_refusal_and_an_answer_to(picture: str) -> float:
+    def alert_after_a_refusal_and_an_answer_to(picture: str) -> float | None:
         server.behaviour = respond_with(400, NO_URLS)
         with pytest.raises(CallFailed):
             complete(client, ADDRESS)
         server.behaviour = respond_with(200, completion(HELLO))
         complete(client, picture)
-        return MISCONFIGURED.labels(Cause.IMAGE_URL)._value.get()
+        return REGISTRY.get_sample_value("scan_model_misconfigured", {"cause": Cause.IMAGE_URL})
 
     with closing(ModelClient(base_url=server.url, api_key="", timeout_seconds=PATIENT_SECONDS)) as client:
         assert alert_after_a_refusal_and_an_answer_to(UPLOAD) == 1

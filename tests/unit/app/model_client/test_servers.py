@@ -120,7 +120,7 @@ def test_endless_output_is_not_requested_again_with_a_limit(endpoint: Endpoint, 
 @pytest.mark.parametrize("known", ["max_tokens", "max_completion_tokens"])
 def test_token_limit_is_raised_under_the_name_that_the_server_knows(endpoint: Endpoint, known: str) -> None:
     def respond(request: Json) -> Response:
-        if unknown := request.keys() - {"model", "messages", "response_format", known}:
+        if unknown := request.keys() - {"model", "messages", "response_format", "stream", known}:
             return refusal(400, f"Unsupported parameter: {unknown}")
         return answer(HELLO) if known in request else answer(HELLO[:5], "length")
 
@@ -147,9 +147,15 @@ def test_refused_schema_falls_back_once(endpoint: Endpoint, refused: Response, a
     assert endpoint.requests[1]["response_format"]["type"] == "json_schema"
 
 
+def test_calls_and_probes_turn_streaming_off(endpoint: Endpoint) -> None:
+    endpoint.always(answer(HELLO))
+    connect().complete(model="m", name="said", messages=[], answer=Reply, probe=True)
+    assert [request["stream"] for request in endpoint.requests] == [False, False]
+
+
 def test_request_fields_are_added_and_null_removes_one(endpoint: Endpoint) -> None:
     endpoint.always(answer(HELLO))
-    ask(connect(temperature=0, options={"seed": None}, response_format=None))
+    ask(connect(temperature=0, options={"seed": None}, response_format=None, stream=None))
     [request] = endpoint.requests
     assert request.keys() == {"model", "messages", "temperature", "options"}
     assert (request["temperature"], request["options"]) == (0, {"seed": None})
@@ -193,6 +199,22 @@ def test_restart_makes_scans_wait_and_only_a_long_outage_alerts(
         assert (failure.value.decision.delay_seconds > 0, read_alert()) == (True, alert)
     endpoint.always(answer(HELLO))
     assert (ask(client), read_alert()) == ("hello", 0)
+
+
+def test_alarm_ends_when_no_scan_has_returned_for_five_minutes(
+    endpoint: Endpoint, clock, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Another worker may have answered all waiting scans, so this one never sees the recovery."""
+    monkeypatch.setattr(_availability, "time", SimpleNamespace(monotonic=clock))
+    client = connect()
+    endpoint.always(refusal(401, ""))
+    alarms = []
+    for seconds in (290, 310, 0):
+        with pytest.raises(CallFailed):
+            ask(client)
+        clock.now += seconds
+        alarms.append(REGISTRY.get_sample_value("scan_model_misconfigured", {"cause": "key"}))
+    assert (alarms, caplog.text.count("cannot be used")) == ([1, 0, 1], 2)
 
 
 def list_forms(endpoint: Endpoint) -> list[str]:
