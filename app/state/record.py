@@ -151,7 +151,7 @@ class Reason(StrEnum):
     MODEL_UNAVAILABLE = "model_unavailable"
     MODEL_REJECTED = "model_rejected"
     MODEL_INTERRUPTED = "model_interrupted"
-    """The model's server was up, but failed during each call of this scan."""
+    """The model's server failed during several calls of one step. The photo may or may not be the cause."""
     INPUT_EXPIRED = "input_expired"
     WAITED_TOO_LONG = "waited_too_long"
     """No worker took the message within the queue's TTL, or the scan's own."""
@@ -166,9 +166,6 @@ class Reason(StrEnum):
     """An operator has cancelled the scan."""
 
 
-_UNPROCESSABLE = Text(
-    "이 사진은 처리할 수 없어요. 다른 사진으로 시도해 주세요.", "This photo cannot be processed. Try another photo."
-)
 _MESSAGES = {
     Reason.MODEL_UNAVAILABLE: Text(
         "지금은 답을 드릴 수 없어요. 잠시 뒤에 다시 시도해 주세요.",
@@ -186,8 +183,13 @@ _MESSAGES = {
     Reason.UNDELIVERABLE: Text(
         "요청을 전달하지 못했어요. 다시 시도해 주세요.", "The request could not be delivered. Try again."
     ),
-    Reason.WORKERS_LOST: _UNPROCESSABLE,
-    Reason.MODEL_INTERRUPTED: _UNPROCESSABLE,
+    Reason.WORKERS_LOST: Text(
+        "이 사진은 처리할 수 없어요. 다른 사진으로 시도해 주세요.", "This photo cannot be processed. Try another photo."
+    ),
+    Reason.MODEL_INTERRUPTED: Text(
+        "분석이 여러 번 중단됐어요. 잠시 뒤에 다시 시도하고, 그래도 안 되면 다른 사진을 올려 주세요.",
+        "The analysis was interrupted several times. Try again in a moment, or try another photo if that fails too.",
+    ),
     Reason.CANCELLED: Text("운영자가 이 분석을 취소했어요.", "The operator has cancelled this scan."),
     Reason.ERASED: Text("내 기록을 지워서 이 분석도 멈췄어요.", "This scan was stopped because you erased your data."),
     Reason.INTERNAL: Text(

@@ -27,7 +27,7 @@ const SENDING = "#sending";
 const LONGEST_WAIT_MS = 30_000;
 
 /** The error codes after which resending the same photo cannot help. */
-const REJECTED = ["model_rejected", "model_interrupted", "workers_lost"];
+const REJECTED = ["model_rejected", "workers_lost"];
 
 /** The photo that was chosen: `{ blob, thumbnail }`. */
 let chosen = null;

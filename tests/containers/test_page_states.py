@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Route, expect
 
+from app.state.record import Reason, encode_error_field
 from lab.model.answers import VISION_SCHEMA
 from tests.common.clients import ModelControl, wait_for
 from tests.common.pages import EVENTS, STATUS, SUBMIT, FailingRoute, ScanPage
@@ -97,6 +98,17 @@ def test_photo_refused_by_model_has_no_retry_button(page: ScanPage, photo: Path,
     page.press_until("#restart")
     page.tab.keyboard.press("Space")
     expect(page.find("#start-title")).to_be_focused()
+
+
+def test_interrupted_scan_can_be_retried(page: ScanPage, photo: Path) -> None:
+    error = encode_error_field(Reason.MODEL_INTERRUPTED, "ko")
+    page.tab.route(EVENTS, lambda route: route.abort())
+    page.tab.route(STATUS, lambda route: route.fulfill(json=REFUSED | {"error": error}))
+    page.ask(photo)
+    assert page.expect_failure("답을 찾지 못했어요") == error["message"]
+    page.tab.unroute(STATUS)
+    page.find("#retry").click()
+    page.expect_answer()
 
 
 def test_timed_out_scan_can_be_watched_further(page: ScanPage, photo: Path, model: ModelControl) -> None:
