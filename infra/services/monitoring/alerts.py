@@ -95,6 +95,7 @@ def rules_spec(settings: Alerts, brokers: int, broker: str = "", watched: Sequen
     return _build_rule_groups(groups, settings.runbooks)
 
 
+_ANSWERED = 'scan_model_calls_total{outcome="answered"}'
 _MODEL = (
     critical(
         name="ModelMisconfigured",
@@ -107,7 +108,11 @@ _MODEL = (
         # The first window outlasts a scan's longest wait, but is too short for a single refusal to fire the alert.
         expr=(
             'sum by (model) (rate(scan_model_calls_total{outcome="unavailable"}[4m])) > 0 '
-            'unless sum by (model) (rate(scan_model_calls_total{outcome="answered"}[1m])) > 0'
+            f"unless sum by (model) (rate({_ANSWERED}[1m])) > 0 "
+            # rate() misses the answers that a new pod gets before its first scrape.
+            f"unless sum by (model) ({_ANSWERED} unless last_over_time({_ANSWERED}[1h] offset 1m)) > 0 "
+            # Without the broker's metrics, scans may be waiting.
+            f"unless on () sum(max_over_time({messages_in(queries.MODEL_QUEUES)}[1m])) == 0"
         ),
         lasting="5m",
         summary="The model {{ $labels.model }} answers no calls",

@@ -24,6 +24,7 @@ DEAD_VISION = topology.dead_letter_queue(VISION)
 DEAD_REWARD = topology.dead_letter_queue(REWARD)
 DEAD_WEBHOOK = topology.dead_letter_queue(topology.WEBHOOK_TASK.queue)
 RUNG = topology.REWARD_LADDER[1].name
+MODEL_WAIT = topology.SCAN_WAITS[0].name
 ARCHIVE = ARCHIVES[0]
 
 
@@ -251,6 +252,39 @@ CASES = {
         ],
         sample_interval="15s",
         silent=range(20),
+    ),
+    "a new pod answers the waiting scans before its first scrape": AlertCase(
+        alert="ModelNotAnswering",
+        given=[
+            model_calls("unavailable", "0+5x16 stale"),
+            model_calls("answered", "0x16 stale"),
+            model_calls("answered", "_x17 10x60", pod="b"),
+        ],
+        sample_interval="15s",
+        silent=range(20),
+    ),
+    "scans wait while an old pod misses some scrapes": AlertCase(
+        alert="ModelNotAnswering",
+        given=[
+            model_calls("unavailable", "0x8 1+1x72"),
+            model_calls("answered", " ".join(["9x7 stale"] * 9)),
+            queue(MODEL_WAIT, "1x80"),
+            queue(VISION, "0x80"),
+        ],
+        sample_interval="15s",
+        fires=range(8, 20),
+    ),
+    "one scan times out four times, and then none waits": AlertCase(
+        alert="ModelNotAnswering",
+        given=[model_calls("unavailable", "0x4 1x3 2x3 3x3 4x60"), queue(VISION, "1x16 0x60")],
+        sample_interval="15s",
+        silent=range(20),
+    ),
+    "every call of a steady load times out": AlertCase(
+        alert="ModelNotAnswering",
+        given=[model_calls("unavailable", "0+1x80"), queue(VISION, "4x80"), queue(MODEL_WAIT, "0x80")],
+        sample_interval="15s",
+        fires=range(6, 20),
     ),
     "one refusal on a quiet day": AlertCase(
         alert="ModelNotAnswering",
