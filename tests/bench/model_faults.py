@@ -1,7 +1,7 @@
 """Measures how scans recover from a model's faults: ``python -m tests.bench.model_faults [COMMIT]``.
 
-The cases run in real time, in two rounds of about eight minutes. Each has its own scripted model, vhost, Redis and API,
-and two workers from the commit. The API and the workers run on this machine. Times count from the first scan.
+The cases run in real time, in three rounds of up to eight minutes. Each has its own scripted model, vhost, Redis and
+API, and two workers from the commit. The API and the workers run on this machine. Times count from the first scan.
 The cases about alerts need promtool, which ``make privileged-tools`` installs.
 """
 
@@ -59,7 +59,7 @@ class Lane:
     def submit(self, count: int, kind: str = HARMLESS) -> None:
         self.start = self.start or time.monotonic()
         for _ in range(count):
-            response = self.scans.post_url(CAN, user_input=f"scan-{kind}-{len(self.ids)}")
+            response = self.scans.post_url(CAN, user_input=f"scan-{kind}-{len(self.ids)}", language="en")
             self.ids.append(response.raise_for_status().json()["task_id"])
 
     def wait_for_call(self) -> None:
@@ -74,6 +74,11 @@ class Lane:
         self.seconds = time.monotonic() - self.start
         ends = Counter(map(self._read_end, self.ids[selection]))
         return f"{', '.join(f'{count} {end}' for end, count in ends.most_common())} after {self.seconds:.0f} s"
+
+    def has_logged(self, *texts: str) -> bool:
+        """Returns whether one line of a worker's log has all these texts."""
+        lines = (line for worker in self.workers for line in worker.log.splitlines())
+        return any(all(text in line for text in texts) for line in lines)
 
     def _read_end(self, task_id: str) -> str:
         state = self.scans.status(task_id)
@@ -187,8 +192,7 @@ def answer_nobody(lane: Lane, *, status: int) -> str:
     lane.model.refuse(status, math.inf)
     lane.submit(5)
     alerts = describe_alerts(scrape(lane.workers, _ALERT_SECONDS))
-    lines = (line for worker in lane.workers for line in worker.log.splitlines())
-    is_found = any("answers no calls" in line and REFUSAL in line for line in lines)
+    is_found = lane.has_logged("answers no calls", REFUSAL)
     return f"{alerts}, and the runbook {'finds' if is_found else 'does not find'} the message"
 
 
@@ -197,6 +201,34 @@ def saturate(lane: Lane) -> str:
     lane.submit(20)
     alerts = describe_alerts(scrape(lane.workers, _ALERT_SECONDS))
     return f"{alerts}, {len(lane.model.calls)} calls, {lane.model.refused} refusals"
+
+
+def crash_replicas(lane: Lane, *, front: Front) -> str:
+    lane.model.reset(front, call_seconds=2, replicas=2, restart_seconds=10)
+    lane.submit(1, CRASHES)
+    return f"{lane.finish()}, {lane.model.crashes} crashes"
+
+
+def stream_by_default(lane: Lane) -> str:
+    lane.model.reset(Front.NOTHING, streams_by_default=True)
+    lane.submit(20)
+    return f"{lane.finish()}, {len(lane.model.calls)} billed calls"
+
+
+def answer_unparsably(lane: Lane) -> str:
+    lane.model.reset(Front.NOTHING, trailer=b"\n\ndata: [DONE]\n\n")
+    lane.submit(20)
+    ends = lane.finish()
+    is_named = lane.has_logged("not a chat completion", "trailing characters")
+    return f"{ends}, {len(lane.model.calls)} billed calls, and the log {'names' if is_named else 'lacks'} the cause"
+
+
+def fail_most_calls(lane: Lane) -> str:
+    lane.model.reset(Front.NOTHING, error_share=0.75, error_status=500)
+    lane.submit(30)
+    ends = lane.finish()
+    errors = filter(None, (lane.scans.status(task_id)["error"] for task_id in lane.ids))
+    return f"{ends}, {sum('Try again' not in error['message'] for error in errors)} messages that advise no retry"
 
 
 CASES: dict[str, Callable[[Lane], str]] = {
@@ -221,6 +253,11 @@ CASES: dict[str, Callable[[Lane], str]] = {
     "keeps answering 429, which must alert": partial(answer_nobody, status=429),
     "keeps answering 500, which must alert": partial(answer_nobody, status=500),
     "is saturated by an import, which must not alert": saturate,
+    "has two vLLM replicas, which one photo crashes": partial(crash_replicas, front=Front.VLLM),
+    "has two replicas, whose crashes a proxy reports as 500": partial(crash_replicas, front=Front.VAGUE_PROXY),
+    "streams unless it is told not to": stream_by_default,
+    "answers with 200 and output that cannot be parsed": answer_unparsably,
+    "answers 75% of calls with 500": fail_most_calls,
 }
 
 

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from random import Random
+from typing import Any
 
 import httpx
 
@@ -25,6 +26,7 @@ HARMLESS = "harmless"
 REFUSAL = "The service has a problem."
 """The message of every refusal. It names no cause."""
 
+_VLLM_CRASH = "EngineCore encountered an issue. See stack trace (above) for the root cause."
 _DISCONNECT = 0
 
 
@@ -35,6 +37,8 @@ class Front(Enum):
     HTTP_PROXY = (502, 502)
     VAGUE_PROXY = (500, 500)
     TCP_PROXY = (_DISCONNECT, _DISCONNECT)
+    VLLM = (500, 503)
+    """vLLM's own API server, whose error names the crash."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -42,13 +46,19 @@ class Habits:
     call_seconds: float = 0.3
     probe_seconds: float = 0.3
     restart_seconds: float = 1
+    replicas: int = 1
+    """Each call goes to the next replica that is up. A photo crashes only that one."""
     slots: float = math.inf
     calls_per_second: float = math.inf
     """Calls above this rate, or above the slots, get status 429 with ``Retry-After: 1``."""
     error_share: float = 0
-    """The share of calls that end with status 502."""
+    """The share of calls that end with ``error_status``."""
+    error_status: int = 502
     first_errors: float = 0
     """This many of the first calls end with status 500."""
+    streams_by_default: bool = False
+    trailer: bytes = b""
+    """The bytes that follow every answer."""
 
 
 @dataclass
@@ -57,6 +67,7 @@ class Call:
 
     scan: str
     form: str
+    replica: int
     start: float
     end: float = math.inf
 
@@ -89,7 +100,7 @@ class FragileModel(LocalServer):
         self.server = _Server(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self.server.server_port}/v1"
 
-    def reset(self, front: Front, **habits: float) -> None:
+    def reset(self, front: Front, **habits: Any) -> None:
         self.front = front
         self.habits = Habits(**habits)
         self.calls: list[Call] = []
@@ -98,15 +109,18 @@ class FragileModel(LocalServer):
         self.refuse(0, seconds=0)
 
     def refuse(self, status: int, seconds: float) -> None:
-        self._refusal = (status, time.monotonic() + seconds)
+        self._refusal_status = status
+        self._down_until = [time.monotonic() + seconds] * self.habits.replicas
 
-    def crash(self, seconds: float | None = None) -> None:
-        """Drops all running calls, and refuses new ones for this long, or for the time of a restart."""
+    def crash(self, seconds: float | None = None, replica: int = 0) -> None:
+        """Drops a replica's running calls, and refuses new ones for this long, or for the time of a restart."""
         with self._changed:
             self.crashes += 1
-            self.refuse(self.front.value[1], self.habits.restart_seconds if seconds is None else seconds)
+            self._refusal_status = self.front.value[1]
+            self._down_until[replica] = time.monotonic() + (self.habits.restart_seconds if seconds is None else seconds)
             for call in self.calls:
-                call.end = min(call.end, time.monotonic())
+                if call.replica == replica:
+                    call.end = min(call.end, time.monotonic())
             self._changed.notify_all()
 
     def answer_at_once(self) -> None:
@@ -138,23 +152,24 @@ class FragileModel(LocalServer):
 
     def _respond(self, request: bytes) -> tuple[int, bytes]:
         scan = match[0] if (match := re.search(r"scan-[a-z]+-\d+", request.decode())) else ""
-        form = json.loads(request)["response_format"]["json_schema"]["name"]
+        fields = json.loads(request)
+        form = fields["response_format"]["json_schema"]["name"]
         with self._changed:
-            if (status := self._find_refusal()) is not None:
+            ready = [replica for replica, until in enumerate(self._down_until) if until <= time.monotonic()]
+            if (status := self._find_limit() if ready else self._refusal_status) is not None:
                 self.refused += 1
-                return status, json.dumps({"error": {"message": REFUSAL}}).encode()
-            self.calls.append(call := Call(scan, form, time.monotonic()))
+                return status, _encode_error(REFUSAL)
+            self.calls.append(call := Call(scan, form, ready[len(self.calls) % len(ready)], time.monotonic()))
             status = self._compute(call)
         if status != 200:
-            return status, b""
+            return status, _encode_error(_VLLM_CRASH) if self.front is Front.VLLM else b""
         answer = self._stand_in.post("/v1/chat/completions", content=request, headers={"Authorization": "Bearer key"})
-        return answer.status_code, answer.content
+        if fields.get("stream", self.habits.streams_by_default):
+            return answer.status_code, b"data: %s\n\ndata: [DONE]\n\n" % answer.content
+        return answer.status_code, answer.content + self.habits.trailer
 
-    def _find_refusal(self) -> int | None:
+    def _find_limit(self) -> int | None:
         now = time.monotonic()
-        status, until = self._refusal
-        if now < until:
-            return status
         is_too_soon = self.calls and now - self.calls[-1].start < 1 / self.habits.calls_per_second
         is_full = sum(call.end == math.inf for call in self.calls) >= self.habits.slots
         return 429 if is_too_soon or is_full else None
@@ -167,11 +182,15 @@ class FragileModel(LocalServer):
 
         seconds = self.habits.call_seconds if call.scan else self.habits.probe_seconds
         if not self._changed.wait_for(is_over, seconds / 2) and CRASHES in call.scan:
-            self.crash()
+            self.crash(replica=call.replica)
         self._changed.wait_for(is_over, seconds / 2)
         if call.end < math.inf:
             return self.front.value[0]
         call.end = time.monotonic()
         if self._random.random() < self.habits.error_share:
-            return 502
+            return self.habits.error_status
         return 500 if ERRS in call.scan or self.calls.index(call) < self.habits.first_errors else 200
+
+
+def _encode_error(message: str) -> bytes:
+    return json.dumps({"error": {"message": message}}).encode()
