@@ -10,7 +10,7 @@ if [ -s $manifest ]; then
     # Redis appends to the last file alone. With a manifest of only that one, the check does not read all data.
     tail -n 1 $manifest >$folder/last.manifest
     if ! report=$(redis-check-aof $folder/last.manifest); then
-        file=$folder/$(cut -d ' ' -f 2 $folder/last.manifest)
+        file=$folder/$(tr ' ' '\n' <$folder/last.manifest | sed -n '/^file$/{n;p;}')
         whole=$(echo "$report" | sed -n 's/^AOF analyzed: .* ok_up_to=\([0-9]*\),.*/\1/p')
         if [ -n "$whole" ]; then
             tail -c "+$((whole + 1))" "$file" >/data/damaged.aof

@@ -43,6 +43,13 @@ ping_patiently() {
 field() { sed -n "s/^$1://p"; }
 value() { sed -n "/^$1\$/{n;p;}"; }
 
+# offsets_agree INFO: whether every replica in this answer has its primary's offset. New versions add fields to a line.
+offsets_agree() {
+    local own
+    own=$(echo "$1" | field master_repl_offset)
+    [ -n "$own" ] && ! echo "$1" | field 'slave[0-9][0-9]*' | grep -qvE "(^|,)offset=$own(,|\$)"
+}
+
 is_primary() { [ "$(ask "$1" info replication | field role)" = master ]; }
 
 # A Redis that runs by itself, as the first server does until it restarts as one of the group.
@@ -125,7 +132,7 @@ renew_sentinels_connections() {
     local seconds id
     for seconds in 3 13; do
         sleep $seconds
-        for id in $(ask "$1" client list | sed -n 's/^id=\([0-9]*\) .* name=sentinel-.*/\1/p'); do
+        for id in $(ask "$1" client list | grep ' name=sentinel-' | tr ' ' '\n' | sed -n 's/^id=//p'); do
             ask "$1" client kill id "$id" >/dev/null
         done
     done

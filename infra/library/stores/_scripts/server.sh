@@ -176,11 +176,7 @@ ready() {
     fi
 }
 
-replicas_have_all() {
-    ask "$HERE" info replication |
-        awk -F '[:,=]' '/^slave[0-9]/ { offsets[$1] = $(NF - 2) } $1 == "master_repl_offset" { own = $2 }
-                        END { if (own == "") exit 1; for (one in offsets) if (offsets[one] != own) exit 1 }'
-}
+replicas_have_all() { offsets_agree "$(ask "$HERE" info replication)"; }
 
 # within SECONDS COMMAND...: repeats the command until it succeeds.
 within() {
