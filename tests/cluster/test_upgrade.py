@@ -49,7 +49,7 @@ pytestmark = [pytest.mark.long, pytest.mark.every_stack, pytest.mark.timeout(270
 RELEASE_BY_STACK = {"dev": RELEASES[1], "prod": RELEASES[-1]}
 SERIES_BY_STACK = {"dev": ("4.1", "4.2"), "prod": ("4.2", "4.3")}
 STORES = ("rabbitmq", "redis", "postgres")
-RESTARTS_BY_STACK = {"dev": STORES, "prod": ()}
+RESTARTS_BY_STACK = {"dev": STORES, "prod": ("redis",)}
 """The stores that the update restarts. For prod, the changelog announces them under "Before you upgrade"."""
 USERS = 10
 """These users earn a reward before the update, and scan the same item again during it."""

@@ -132,11 +132,14 @@ def container(args: RedisArgs) -> core.ContainerArgs:
     )
 
 
-def metrics(args: RedisArgs, name: str = COMPONENT) -> core.ContainerArgs:
-    env = [
-        *plain_env({"REDIS_ADDR": f"redis://localhost:{PORT}"}),
-        secret_env("REDIS_PASSWORD", name, PASSWORD_KEY),
-    ]
+def metrics(args: RedisArgs, name: str = COMPONENT, port: int = PORT) -> core.ContainerArgs:
+    settings = {
+        "REDIS_ADDR": f"redis://localhost:{port}",
+        # /scrape sends the password to any address that its caller names. Exporters before 1.83 ignore this variable,
+        # but would not start with the flag.
+        "REDIS_EXPORTER_DISABLE_SCRAPE_ENDPOINT": "true",
+    }
+    env = [*plain_env(settings), secret_env("REDIS_PASSWORD", name, PASSWORD_KEY)]
     return exporter(args.images.redis_exporter, args.images.pull_policy, env)
 
 

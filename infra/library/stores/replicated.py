@@ -13,7 +13,7 @@ from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.networking.v1 import NetworkPolicy
 
 from .._inputs import derive
-from ..kubernetes.credentials import plain_env, secret, secret_env
+from ..kubernetes.credentials import plain_env, secret
 from ..kubernetes.disruption import one_at_a_time
 from ..kubernetes.flows import Flow, Peer, Pods, pods_of
 from ..kubernetes.labels import metadata_of, selector
@@ -29,7 +29,6 @@ from .store import (
     PASSWORD_KEY,
     Server,
     _declare_stateful_set,
-    exporter,
     pod_spec,
     service_spec,
     stateful_set_spec,
@@ -215,16 +214,13 @@ class _SentinelGroup:
         container.ports = [core.ContainerPortArgs(name=SENTINEL, container_port=SENTINEL_PORT)]
         container.resources = requirements(_SENTINEL_RESOURCES)
         container.readiness_probe = by_connection(SENTINEL, every=5, failures=3)
-        images = self.args.images
-        address = {"REDIS_ADDR": f"redis://localhost:{SENTINEL_PORT}"}
-        env = [*plain_env(address), secret_env("REDIS_PASSWORD", self.name, PASSWORD_KEY)]
         return replace(
             self._build_server_spec(),
             component=SENTINEL,
             port=SENTINEL_PORT,
             storage="1Gi",
             grace_seconds=30,
-            containers=[container, exporter(images.redis_exporter, images.pull_policy, env)],
+            containers=[container, redis.metrics(self.args, self.name, SENTINEL_PORT)],
         )
 
     def _build_container(self, script: str) -> core.ContainerArgs:

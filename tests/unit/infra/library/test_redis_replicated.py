@@ -1,5 +1,8 @@
 """Tests Redis with Sentinel: its resources, their order, and the in-place upgrade from a single Redis."""
 
+import os
+import subprocess
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -7,6 +10,7 @@ import pytest
 from infra.library.checks import SettingsError
 from infra.library.cluster import Cluster
 from infra.library.stores.component import Redis
+from infra.library.stores.replicated import files
 from tests.unit.conftest import RecordedResource, Recording, record
 
 PASSWORD = "not-a-real-password"
@@ -112,11 +116,39 @@ def test_password_change_restarts_pods_without_exposing_it(kind: str, replicated
     assert PASSWORD not in str([before, replicated.one("ConfigMap", "cache-scripts").inputs])
 
 
+@pytest.mark.parametrize("kind", KINDS)
+def test_exporter_scrapes_no_other_address(kind: str, replicated: Recording) -> None:
+    _, exporter = pod(replicated.one("StatefulSet", kind))["containers"]
+    assert {"name": "REDIS_EXPORTER_DISABLE_SCRAPE_ENDPOINT", "value": "true"} in exporter["env"]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        pytest.param("slave{}:ip=127.0.0.1,port=6379,state=online,offset={},lag=1", id="8.0"),
+        pytest.param("slave{}:ip=127.0.0.1,port=6379,state=online,offset={},lag=1,io-thread=0", id="8.8"),
+        pytest.param("slave{}:ack_offset=4849,offset={}", id="other fields"),
+    ],
+)
+def test_handover_waits_until_every_replica_has_the_offset(line: str, tmp_path: Path) -> None:
+    script = tmp_path / "common.sh"
+    script.write_text(files("64Mi")[script.name])
+
+    def agree(*offsets: int | str, primary: str = "master_repl_offset:4849") -> bool:
+        info = "\n".join(["role:master", *(line.format(*replica) for replica in enumerate(offsets)), primary])
+        command = ["sh", "-c", '. "$0"; offsets_agree "$1"', str(script), info]
+        return subprocess.run(command, env={"PATH": os.defpath, "POD_NAME": "cache-0"}, check=False).returncode == 0
+
+    assert agree(4849, 4849)
+    assert not any(agree(4849, other) or agree(other, 4849) for other in (4800, 484, 48490, ""))
+    assert not agree(primary=""), "a server that did not answer passed"
+
+
 def test_aof_repair_uses_replicated_directory(replicated: Recording) -> None:
-    files = replicated.one("ConfigMap", "cache-scripts").inputs["data"]
-    assert "appenddirname replicated\n" in files["redis.conf"]
-    assert "folder=/data/replicated\n" in files["start.sh"]
-    assert "AOF=/data/replicated\n" in files["server.sh"]
+    scripts = replicated.one("ConfigMap", "cache-scripts").inputs["data"]
+    assert "appenddirname replicated\n" in scripts["redis.conf"]
+    assert "folder=/data/replicated\n" in scripts["start.sh"]
+    assert "AOF=/data/replicated\n" in scripts["server.sh"]
 
 
 def test_ingress_allows_only_clients_and_prometheus(standalone: Recording) -> None:
