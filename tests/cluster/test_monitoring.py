@@ -21,6 +21,8 @@ from tests.common.rewards import assert_all_granted_once, submit
 
 SCRAPES_SECONDS = 60
 """Enough time for two scrapes and the rules that are computed from them."""
+RELOAD_SECONDS = 300
+"""kubelet updates a mounted ConfigMap only about once a minute."""
 NO_TASK = "no task's message"
 OPTIONAL_SERIES = re.compile(r"jwt_authn|ext_authz|kafka_consumer_lag|outbox_lag_bytes")
 """Metrics that exist only in a stack with an issuer or with Kafka."""
@@ -57,6 +59,30 @@ def test_prometheus_evaluates_all_declared_rules(shell: Shell, prometheus: Prome
         "the rules to be loaded", lambda: {rule["name"] for rule in prometheus.rules()} == declared, SCRAPES_SECONDS
     )
     wait_for("each to be computed", lambda: all(rule["health"] == "ok" for rule in prometheus.rules()))
+
+
+def test_prometheus_refuses_to_reload_for_a_client(prometheus: Prometheus) -> None:
+    assert prometheus.http.post("/-/reload").status_code == 403
+
+
+@pytest.mark.long
+def test_prometheus_reloads_changed_rules(shell: Shell, prometheus: Prometheus) -> None:
+    def is_loaded() -> bool:
+        return any(rule["name"] == "test:added" for rule in prometheus.rules())
+
+    existing = shell.get("prometheusrules", namespace="monitoring")["items"][0]
+    added = {
+        "apiVersion": "monitoring.coreos.com/v1",
+        "kind": "PrometheusRule",
+        "metadata": {"name": "added", "namespace": "monitoring", "labels": existing["metadata"]["labels"]},
+        "spec": {"groups": [{"name": "added", "rules": [{"record": "test:added", "expr": "vector(1)"}]}]},
+    }
+    shell.kubectl("apply", "--filename=-", stdin=json.dumps(added))
+    try:
+        wait_for("the rule to be loaded", is_loaded, RELOAD_SECONDS)
+    finally:
+        shell.kubectl("delete", "--filename=-", stdin=json.dumps(added))
+    wait_for("the rule to be removed", lambda: not is_loaded(), RELOAD_SECONDS)
 
 
 def test_brokers_export_metrics_for_every_queue(prometheus: Prometheus) -> None:

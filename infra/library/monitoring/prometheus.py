@@ -180,6 +180,8 @@ def prometheus_spec(name: str, args: PrometheusArgs) -> dict[str, Any]:
         "serviceDiscoveryRole": "EndpointSlice",
         # A ServiceMonitor must not be able to make Prometheus read local files, such as its token.
         "arbitraryFSAccessThroughSMs": {"deny": True},
+        # By default, the sidecar reloads through routes with which any client can also reload or stop Prometheus.
+        "reloadStrategy": "ProcessSignal",
         "retention": derive("{}d".format, settings.retention_days),
         "retentionSize": derive(lambda size: f"{int(amount(size) * FULL_AT)}B", settings.storage),
         "storage": {"volumeClaimTemplate": {"spec": volume_claim(args.storage, settings.storage)}},

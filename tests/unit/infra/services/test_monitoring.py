@@ -189,6 +189,10 @@ def test_reloader_image_can_be_overridden(dev: Recording, variant: Recording) ->
     assert f"{flag}registry.example/reloader:x" in operator_container(variant)["args"]
 
 
+def test_prometheus_needs_no_lifecycle_api(each_stack: Recording) -> None:
+    assert [server.spec["reloadStrategy"] for server in each_stack.of_kind("Prometheus")] == ["ProcessSignal"]
+
+
 def test_crds_precede_monitoring_resources(each_stack: Recording) -> None:
     for kind in ("ServiceMonitor", "PrometheusRule", "Prometheus"):
         for resource in each_stack.of_kind(kind):
