@@ -14,6 +14,7 @@ from eco2._project.stack_file import (
     RECEIVERS,
     WEBHOOK_SECRET,
     manifests_to_pin,
+    qualify_keys,
     qualify_setting_key,
 )
 from infra.library._rollback import ROLLED_BACK_AT
@@ -23,7 +24,7 @@ SECRETS = (MODEL_KEY, *PASSWORDS)
 
 ALL_SECRETS = (*SECRETS, *BACKUP_SECRETS, *RECEIVERS.values(), WEBHOOK_SECRET)
 
-_CLUSTER_KEYS = ("kubernetes:kubeconfig", "kubernetes:context", "kubernetes:cluster", ROLLED_BACK_AT)
+CLUSTER_KEYS = ("kubernetes:kubeconfig", "kubernetes:context", "kubernetes:cluster", ROLLED_BACK_AT)
 """These keys describe the stack's real cluster, which a preview and the lab must not use."""
 
 _SUBSTITUTE = "secret:"
@@ -73,7 +74,7 @@ _PLACEHOLDERS = {
 }
 """Dummy values for the settings that a preview requires."""
 
-_NO_DIGEST = f"sha256:{'0' * 64}"
+NO_DIGEST = f"@sha256:{'0' * 64}"
 """A placeholder that matches no image."""
 
 
@@ -128,18 +129,27 @@ def find_unpinned_manifests(stack_config: Mapping[str, Any], settings: Mapping[s
     return {key: str(config.get(f"{NAMESPACE}:{key}") or "") for key in unpinned}
 
 
-def make_setting_placeholders(stack_config: Mapping[str, Any], image_key: str = "") -> dict[str, str]:
-    """Return placeholders for the required settings that the stack does not set.
+def make_setting_placeholders(
+    stack_config: Mapping[str, Any], defaults: Mapping[str, Any], image_key: str = "", *, has_esc: bool = False
+) -> dict[str, str]:
+    """Return placeholders for the required settings that neither the stack nor ``defaults`` have, by full key.
 
+    If a default image lacks a required digest, only that is a placeholder, unless Pulumi ESC may name another image.
     ``image_key`` is the full key of the project's own image, if it has one.
     """
-    unset = dict(_PLACEHOLDERS)
-    if stack_config.get(f"{NAMESPACE}:imageDigests") == "required":
+    required = _PLACEHOLDERS | ({image_key: f"registry.example/project:preview{NO_DIGEST}"} if image_key else {})
+    needs_digests = {**defaults, **stack_config}.get(f"{NAMESPACE}:imageDigests") == "required"
+    if needs_digests:
         images = {**IMAGE_KEYS, **REQUESTED_IMAGE_KEYS, "kafkaConnectImage": "connect"}
-        unset |= {key: f"registry.example/{name}:preview@{_NO_DIGEST}" for key, name in images.items()}
-    values = {key: value for key, value in unset.items() if f"{NAMESPACE}:{key}" not in stack_config}
-    if image_key and image_key not in stack_config:
-        values[image_key] = f"registry.example/project:preview@{_NO_DIGEST}"
+        required |= {key: f"registry.example/{name}:preview{NO_DIGEST}" for key, name in images.items()}
+    values = {}
+    for key, placeholder in qualify_keys(required, NAMESPACE).items():
+        if key in stack_config:
+            continue
+        if not (default := defaults.get(key)):
+            values[key] = placeholder
+        elif needs_digests and placeholder.endswith(NO_DIGEST) and "@" not in str(default):
+            values[key] = placeholder if has_esc else f"{default}{NO_DIGEST}"
     return values
 
 
@@ -164,7 +174,7 @@ def merge_stack_file(
     readable = {
         key: _replace_secrets(key, value, lambda name, _: secrets[name])
         for key, value in stack_config.items()
-        if key not in _CLUSTER_KEYS and find_encrypted_values(key, value).keys() <= secrets.keys()
+        if key not in CLUSTER_KEYS and find_encrypted_values(key, value).keys() <= secrets.keys()
     }
     return {
         "encryptionsalt": encrypted["encryptionsalt"],

@@ -7,11 +7,11 @@ from eco2._base.paths import Checkout
 from eco2._cli.preview.planning import (
     ensure_manifests,
     ensure_pulumi_programs,
+    list_placeholders,
     policy_pack_options,
     read_stack_settings,
     scratch_checkout,
 )
-from eco2._engine.settings import make_setting_placeholders
 from eco2._engine.workspace import Workspace
 from eco2._project.stack_file import read_stack_file
 from tests.preview.test_preview import POLICY_PACK, ROOT
@@ -25,7 +25,7 @@ def preview_without_key(stack: str, **settings: str) -> int:
         workspace = Workspace(checkout, stack, ensure_pulumi_programs(checkout))
         workspace.install_engine_and_plugins(["kubernetes", "aws"])
         workspace.write_stack_file(
-            make_setting_placeholders(stack_file) | settings | ensure_manifests(checkout, stack_file, settings)
+            list_placeholders(workspace) | settings | ensure_manifests(checkout, stack_file, settings)
         )
         content = read_stack_file(workspace.stack_file)
         del content["config"]["eco2:modelApiKey"]

@@ -248,6 +248,11 @@ class TestProd:
         assert_readme_shows("make preview STACK=prod BASE=main", report)
 
     @pytest.mark.long
+    def test_changed_default_image_is_compared(self, checkout: Repository) -> None:
+        checkout.edit("Pulumi.yaml", "default: postgres:17.", "default: postgres:18.")
+        assert "postgres:18." in section(preview_prod(checkout, fails=True), Section.IRREVERSIBLE)
+
+    @pytest.mark.long
     def test_release_is_ok_and_short(self, checkout: Repository) -> None:
         checkout.append(PROD, f"  eco2:appImage: registry.example/eco2-app@sha256:{'1' * 64}")
         report = preview_prod(checkout)

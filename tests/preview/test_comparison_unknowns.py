@@ -44,6 +44,14 @@ options = pulumi.ResourceOptions(provider=provider)
 namespace = k8s.core.v1.Namespace("shop", metadata={"name": "shop"}, opts=options)
 k8s.core.v1.PersistentVolumeClaim("media", metadata={"name": "media", "namespace": namespace.id}, opts=options)
 """
+DATABASE = """
+import pulumi
+from pulumi_kubernetes.apps.v1 import StatefulSet
+
+pod = {"containers": [{"name": "postgres", "image": pulumi.Config("eco2").require("postgresImage")}]}
+template = {"metadata": {"labels": {"app": "db"}}, "spec": pod}
+StatefulSet("db", spec={"selector": {"match_labels": {"app": "db"}}, "service_name": "db", "template": template})
+"""
 OTHER_PROVIDERS = """
 import pulumi
 
@@ -177,6 +185,32 @@ def test_resources_of_any_provider_are_compared_without_its_plugin(tmp_path: Pat
     assert "may replace it" in section(preview_edit(repository, '"read"', '"write"'), Section.NOT_COMPARED)
     report = preview_edit(repository, OTHER_PROVIDERS, "", fails=True)
     assert section(report, Section.DATA_LOSS).count("which may hold data") == 3
+
+
+def test_image_that_the_project_pins_is_compared(tmp_path: Path) -> None:
+    repository = create_small_project(tmp_path, DATABASE, "config: {eco2:imageDigests: required}")
+    repository.append("Pulumi.yaml", f"config: {{eco2:postgresImage: {{value: 'postgres:17.12@sha256:{'1' * 64}'}}}}")
+    repository.shell(COMMIT)
+    report = preview_edit(repository, "17.12", "18.3", "Pulumi.yaml")
+    assert report.startswith("Review carefully")
+    assert "postgres:18.3" in section(report, Section.IRREVERSIBLE)
+    assert not section(report, Section.NOT_COMPARED)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ("eco2:modelBaseUrl: {secure: first}", "eco2:modelBaseUrl: {secure: second}"),
+        ("eco2:appImage: registry.example/app:1", ""),
+    ],
+    ids=["an encrypted setting that is no secret", "a removed image"],
+)
+def test_edit_that_a_placeholder_hides_needs_a_review(tmp_path: Path, old: str, new: str) -> None:
+    repository = create_small_project(tmp_path, "", f"config:\n  {old}\n")
+    report = preview_edit(repository, old, new, STACK)
+    assert report.startswith("Review carefully")
+    assert old.partition(": ")[0] in section(report, Section.NOT_COMPARED)
 
 
 @pytest.mark.long

@@ -17,6 +17,7 @@ from eco2._base.paths import Checkout, get_cache_root
 from eco2._cli.preview import diagnostics, failures, state
 from eco2._cli.preview.commits import Commit
 from eco2._cli.preview.environments import Environments
+from eco2._cli.preview.hidden_settings import read_passed_settings
 from eco2._cli.preview.injected.eco2_offline.protocol import Journal
 from eco2._cli.preview.offline import JOURNAL, run_preview
 from eco2._cli.preview.planning import create_offline_workspace, read_stack_settings
@@ -31,14 +32,15 @@ _CACHED_STATES = 10
 _READS = "reads"
 """The file with a digest of what the base has read from outside its commit."""
 _WARNINGS = "warnings.json"
+_SETTINGS = "settings.json"
 
 
 def restore_state(
     scratch: Checkout, stack: str, commit: Commit, environments: Environments, manifests: Mapping[str, str]
-) -> tuple[Journal, list[str]]:
+) -> tuple[Journal, list[str], dict[str, str]]:
     """Fills the scratch folder with the base's state and its passphrase.
 
-    Returns the base's journal and warnings. Raises ``BrokenBase``.
+    Returns the base's journal, its warnings, and the settings that its program got. Raises ``BrokenBase``.
     """
     base = environments.base
     here = Path(__file__).parent
@@ -68,7 +70,8 @@ def restore_state(
     _forget_changed_secrets(scratch, base, stack)
     journal = Journal.read(scratch.scratch / JOURNAL) or Journal()
     (scratch.scratch / JOURNAL).unlink()
-    return journal, json.loads((scratch.scratch / _WARNINGS).read_text())
+    warnings, settings = (json.loads((scratch.scratch / name).read_text()) for name in (_WARNINGS, _SETTINGS))
+    return journal, warnings, settings
 
 
 def _save_state(workspace: Workspace, environments: Environments, python: str, target: Checkout) -> None:
@@ -98,6 +101,7 @@ def _save_state(workspace: Workspace, environments: Environments, python: str, t
     shutil.copy(checkout.passphrase, target.passphrase)
     journal.write(target.scratch / JOURNAL)
     (target.scratch / _WARNINGS).write_text(json.dumps(diagnostics.list_offline_warnings(events, workspace, base)))
+    (target.scratch / _SETTINGS).write_text(json.dumps(read_passed_settings(workspace)))
     (target.scratch / _READS).write_text(_digest_reads(journal))
 
 

@@ -11,6 +11,7 @@ from eco2._base.paths import Checkout
 from eco2._cli.preview import (
     diagnostics,
     failures,
+    hidden_settings,
     offline,
     planning,
     policy_changes,
@@ -124,7 +125,7 @@ def _compare_sides(
     for doubt in environments.list_doubts():
         report.add(Section.NOT_COMPARED, doubt)
     manifests = planning.ensure_manifests(scratch, planning.read_stack_settings(scratch, stack), overrides)
-    base_journal, base_warnings = restore_state(scratch, stack, commit, environments, manifests)
+    base_journal, base_warnings, base_settings = restore_state(scratch, stack, commit, environments, manifests)
     workspace = planning.create_offline_workspace(scratch, stack, overrides, manifests)
     offline.link_stand_ins(workspace, base_journal.plugins)
     options = planning.policy_pack_options(scratch, stack)
@@ -134,6 +135,9 @@ def _compare_sides(
     risks.add_changes(report, events, has_stand_ins=True)
     routing.add_changes(report, events)
     providers.add_changes(report, events, old, new)
+    hidden_settings.add_changes(report, old, new, base_settings, hidden_settings.read_passed_settings(workspace))
+    if environments.may_differ_in("eco2-async"):
+        hidden_settings.add_default_images(report, events, new, planning.read_package_defaults(scratch))
     unknowns.add_changes(report, base_journal, journal)
     unknowns.add_hidden_code_changes(report, events, journal, base, head, has_esc=bool(new.environments))
     diagnostics.add_new_warnings(report, diagnostics.list_offline_warnings(events, workspace, head), base_warnings)

@@ -98,6 +98,11 @@ class Environments:
                 if entry.name and entry.name not in reinstalled and old != entry.text and "==" not in old:
                     yield f"the requirement of {entry.name} has changed, but both sides ran the same version"
 
+    def may_differ_in(self, package: str) -> bool:
+        """Returns whether a side needs another copy of this package than the project's environment has."""
+        missing = (entry for side in (self.base, self.head) for entry in self._list_missing(side))
+        return any(package in canonicalize_name(entry.text) for entry in missing)
+
     @cached_property
     def _sites(self) -> list[Path]:
         if virtualenv := requirements.get_virtualenv_path(self.head.project):

@@ -20,7 +20,7 @@ from eco2._cli.preview.unpinned import manifest_values
 from eco2._engine.events import Events
 from eco2._engine.official_pulumi import has_official_pulumi, install_kubernetes_plugin
 from eco2._engine.pulumi import show_on_terminal
-from eco2._engine.settings import SECRETS, make_setting_placeholders, optional_secrets, program_secrets
+from eco2._engine.settings import MANIFESTS, SECRETS, make_setting_placeholders, optional_secrets, program_secrets
 from eco2._engine.workspace import Workspace
 from eco2._project import policy_packs, project
 from eco2._project.stack_file import (
@@ -29,6 +29,7 @@ from eco2._project.stack_file import (
     find_stack_file,
     qualify_keys,
     qualify_setting_key,
+    read_declared_settings,
     read_stack_file,
 )
 from lab.builder.substitutes import Substitutes
@@ -59,16 +60,16 @@ def create_offline_workspace(
     own = read_stack_settings(checkout, stack)
     programs = ensure_pulumi_programs(checkout)
     manifests = ensure_manifests(checkout, own, settings) if manifests is None else manifests
-    workspace = Workspace(checkout, stack, programs, secret=lambda key: _make_secret_placeholder(own.get(key)))
+    config = add_declared_settings(checkout, own)
+    workspace = Workspace(checkout, stack, programs, secret=lambda key: _make_secret_placeholder(config.get(key)))
     workspace.install_engine_and_plugins(["kubernetes", "aws"])
     secrets = {key: _make_secret_placeholder(encrypted) for key, encrypted in program_secrets(own).items()}
-    for key in optional_secrets({"config": own}, settings):
+    for key in optional_secrets({"config": config}, settings):
         secrets[key] = (_NO_RECEIVER if key in RECEIVERS.values() else "") + workspace.secret(f"{NAMESPACE}:{key}")
-    values: dict[str, Any] = make_setting_placeholders(own, project.image_key(checkout.project))
+    values: dict[str, Any] = list_placeholders(workspace)
     if workspace.read_source().get("environment"):
-        for key, declaration in _list_required_settings(
-            checkout.project, {*own, *map(qualify_setting_key, (*values, *SECRETS))}
-        ):
+        given = {*config, *values, *map(qualify_setting_key, SECRETS)}
+        for key, declaration in _list_required_settings(checkout.project, given):
             if declaration.get("secret"):
                 secrets[key] = _make_secret_placeholder(key)
             else:
@@ -77,12 +78,34 @@ def create_offline_workspace(
     return workspace
 
 
+def add_declared_settings(checkout: Checkout, stack_config: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the values of the stack, and otherwise those of the project's Pulumi.yaml, by full key."""
+    content = read_stack_file(checkout.project / "Pulumi.yaml")
+    return read_declared_settings(content) | qualify_keys(stack_config, content["name"])
+
+
+def read_package_defaults(checkout: Checkout) -> dict[str, Any]:
+    """Return the defaults of Eco²'s settings, by full key. They apply unless a project declares its own."""
+    return read_declared_settings(read_stack_file(checkout.root / "Pulumi.yaml"))
+
+
+def list_placeholders(workspace: Workspace) -> dict[str, str]:
+    """Return the placeholders that the stack needs for its missing settings, by full key."""
+    checkout = workspace.checkout
+    source = workspace.read_source()
+    content = read_stack_file(checkout.project / "Pulumi.yaml")
+    defaults = read_package_defaults(checkout) | read_declared_settings(content)
+    own = qualify_keys(source.get("config") or {}, content["name"])
+    image_key = project.image_key(checkout.project)
+    return make_setting_placeholders(own, defaults, image_key, has_esc=bool(source.get("environment")))
+
+
 def _list_required_settings(folder: Path, given: Collection[str]) -> Iterator[tuple[str, Mapping[str, Any]]]:
     """Yield the settings that Pulumi.yaml declares without a value. The engine refuses to run without them."""
     content = read_stack_file(folder / "Pulumi.yaml")
     for key, declaration in qualify_keys(content.get("config") or {}, content["name"]).items():
         is_open = isinstance(declaration, dict) and not declaration.keys() & {"default", "value"}
-        if is_open and key not in given and key.removeprefix(f"{content['name']}:") not in given:
+        if is_open and key not in given:
             yield key, declaration
 
 
@@ -131,7 +154,18 @@ def ensure_manifests(
 ) -> dict[str, str]:
     """Return the settings for the manifests that the stack has not pinned. Raises ``CliError``."""
     substitutes = _find_substitutes(checkout)
-    return manifest_values(checkout, stack_config, settings, substitutes.build_manifest if substitutes else None)
+    config = _read_manifest_settings(checkout, stack_config)
+    return manifest_values(checkout, config, settings, substitutes.build_manifest if substitutes else None)
+
+
+def _read_manifest_settings(checkout: Checkout, stack_config: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the settings by full key, without empty defaults and Eco²'s default manifests, which may be built."""
+    content = read_stack_file(checkout.project / "Pulumi.yaml")
+    released = map(qualify_setting_key, MANIFESTS) if content["name"] == NAMESPACE else ()
+    declared = read_declared_settings(content)
+    unchosen = {*released, *(key for key, value in declared.items() if value == "")}
+    chosen = {key: value for key, value in declared.items() if key not in unchosen}
+    return chosen | qualify_keys(stack_config, content["name"])
 
 
 def _find_substitutes(checkout: Checkout) -> Substitutes | None:

@@ -9,15 +9,21 @@ import yaml
 from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
-from eco2._cli.preview.planning import ensure_manifests, ensure_pulumi_programs, read_stack_settings, scratch_checkout
+from eco2._cli.preview.planning import (
+    add_declared_settings,
+    ensure_manifests,
+    ensure_pulumi_programs,
+    list_placeholders,
+    read_stack_settings,
+    scratch_checkout,
+)
 from eco2._cli.render import applying, argocd, directory, plan, secrets
 from eco2._cli.render.objects import check_known, render_object
 from eco2._cli.render.plan import PlannedResource
 from eco2._cli.render.waves import assign_waves
-from eco2._engine.settings import make_setting_placeholders, needed_secrets, optional_secrets, program_secrets
+from eco2._engine.settings import needed_secrets, optional_secrets, program_secrets
 from eco2._engine.workspace import Workspace
-from eco2._project.project import image_key
-from eco2._project.stack_file import read_stack_file
+from eco2._project.stack_file import NAMESPACE, read_stack_file
 
 GUIDE = "README.md"
 
@@ -40,12 +46,13 @@ def render_stack(checkout: Checkout, options: RenderOptions) -> None:
         stack_config = read_stack_settings(temporary, options.stack, options.stack_file)
         programs = ensure_pulumi_programs(temporary)
         manifests = ensure_manifests(temporary, stack_config, options.settings)
-        left_open = make_setting_placeholders(stack_config, image_key(temporary.project))
         workspace = Workspace(
             temporary, options.stack, programs, source=options.stack_file, secret=secrets.make_secret_marker
         )
+        left_open = {key.removeprefix(f"{NAMESPACE}:"): value for key, value in list_placeholders(workspace).items()}
         workspace.install_engine_and_plugins(["kubernetes", "aws"])
-        extra_secrets = [*optional_secrets({"config": stack_config}, options.settings), *program_secrets(stack_config)]
+        config = add_declared_settings(temporary, stack_config)
+        extra_secrets = [*optional_secrets({"config": config}, options.settings), *program_secrets(stack_config)]
         workspace.write_stack_file(
             {**left_open, **options.settings, **manifests},
             {key: secrets.make_secret_marker(key) for key in extra_secrets},

@@ -93,15 +93,25 @@ def test_builtin_model_needs_no_key() -> None:
 
 
 def test_preview_placeholders_fill_only_unset_values() -> None:
-    values = make_setting_placeholders({"eco2:appImage": "registry/app:7"})
-    assert "appImage" not in values, "a placeholder replaced the stack's image"
-    assert "appImage" in make_setting_placeholders({})
+    given = {"eco2:appImage": "registry/app:7", "eco2:awsVpcId": "vpc-7", "shop:image": "registry/shop:7"}
+    assert not given.keys() & make_setting_placeholders(given, {}, "shop:image"), "the stack's value was replaced"
+    assert not given.keys() & make_setting_placeholders({}, given, "shop:image"), "the project's value was replaced"
+    assert given.keys() <= make_setting_placeholders({}, dict.fromkeys(given, ""), "shop:image").keys()
+
+
+def test_default_image_gets_only_its_missing_digest() -> None:
+    defaults = {"eco2:imageDigests": "required", "eco2:redisImage": "redis:8", "eco2:postgresImage": "p:17@sha256:1"}
+    values = make_setting_placeholders({}, defaults | {"eco2:awsVpcId": "vpc-7"})
+    assert {key: values[key] for key in {*defaults, "eco2:awsVpcId"} & values.keys()} == {
+        "eco2:redisImage": f"redis:8@sha256:{'0' * 64}"
+    }
+    assert make_setting_placeholders({}, defaults, has_esc=True)["eco2:redisImage"].startswith("registry.example/")
 
 
 def test_required_digests_get_placeholder_for_every_image() -> None:
     images = {
         key: value
-        for key, value in make_setting_placeholders({"eco2:imageDigests": "required"}).items()
+        for key, value in make_setting_placeholders({"eco2:imageDigests": "required"}, {}).items()
         if "Image" in key
     }
     assert len(images) == 18
@@ -109,7 +119,7 @@ def test_required_digests_get_placeholder_for_every_image() -> None:
         "an image is not marked as a placeholder"
     )
     stack_values = {"eco2:imageDigests": "required", "eco2:redisImage": "r@sha256:1"}
-    assert "redisImage" not in make_setting_placeholders(stack_values)
+    assert "eco2:redisImage" not in make_setting_placeholders(stack_values, {})
 
 
 def test_stack_kubeconfig_and_context_are_dropped() -> None:
