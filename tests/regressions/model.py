@@ -44,3 +44,5 @@ def list_losses(old, new):
         yield "a scan that waited now fails"
     elif old["has_alarm"] and not new["has_alarm"]:
         yield "the alarm is lost"
+    if old["is_crash"] and not new["is_crash"]:
+        yield "a crash goes unnoticed if another replica answers the probe"

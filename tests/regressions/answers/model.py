@@ -1,4 +1,4 @@
-"""Runs a scan's first step against a server that answers every request with one error.
+"""Runs a scan's first step against a server that answers every request with one error, and then only the photo.
 
 The step, its decisions and the client are real. Redis is replaced by counters, and waiting only advances the clock.
 """
@@ -24,6 +24,7 @@ OUTAGE_SECONDS = 400
 SHORTEST_WAIT_SECONDS = 50
 """Longer waits than the real ones save attempts."""
 STEP = running.ScanStep(name=Step.VISION, work=classify_photo, max_retries=len(SCAN_LADDER))
+COMPLETION = b'{"choices": [{"message": {"content": "{}"}}]}'
 ALARM = REGISTRY._names_to_collectors["scan_model_misconfigured"]
 
 
@@ -31,8 +32,8 @@ class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
     def do_POST(self):
-        self.rfile.read(int(self.headers["Content-Length"]))
-        self.wfile.write(self.server.response)
+        request = self.rfile.read(int(self.headers["Content-Length"]))
+        self.wfile.write(self.server.photo_response if b"image_url" in request else self.server.probe_response)
 
 
 class Store:
@@ -73,7 +74,7 @@ real_clock = time.monotonic
 
 def answer(status, body, retry_after, has_url):
     header = f"Retry-After: {retry_after}\r\n" if retry_after else ""
-    server.response = f"HTTP/1.1 {status} Error\r\n{header}Content-Length: {len(body)}\r\n\r\n".encode() + body
+    server.photo_response = server.probe_response = build_response(status, body, header)
     picture = {"image_url": "https://images.example/can.jpg"} if has_url else {"photo": b"photo"}
     store = Store(StepInput(user="alice", outputs={}, **picture))
     time.monotonic = lambda: real_clock() + store.seconds
@@ -84,7 +85,14 @@ def answer(status, body, retry_after, has_url):
         clients.models = lambda: clients.Models(client, "model", "model")
         while not store.has_failed and store.seconds < OUTAGE_SECONDS:
             attempt(store)
-    return {"waits": not store.has_failed, "has_alarm": any(sample.value for sample in ALARM.collect()[0].samples)}
+        has_alarm = any(sample.value for sample in ALARM.collect()[0].samples)
+        server.probe_response = build_response(200, COMPLETION)
+        attempt(alone := Store(store.current.given))
+    return {"waits": not store.has_failed, "has_alarm": has_alarm, "is_crash": alone.current.interruptions > 0}
+
+
+def build_response(status, body, header=""):
+    return f"HTTP/1.1 {status} Status\r\n{header}Content-Length: {len(body)}\r\n\r\n".encode() + body
 
 
 def attempt(store):
