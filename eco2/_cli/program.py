@@ -31,8 +31,8 @@ def load_settings(stack: Stack) -> settings.Settings:
 
     Raises ``SettingsError``.
     """
-    required = _SECRET_PLACEHOLDERS | _AWS
-    missing = {key: value for key, value in required.items() if not (stack.is_chosen(key) or stack.get(key))}
+    undeclared = {key: value for key, value in _AWS.items() if not stack.get(key)}
+    missing = {key: value for key, value in (_SECRET_PLACEHOLDERS | undeclared).items() if not stack.is_chosen(key)}
     later = {key: value for key, value in _IMAGE_PLACEHOLDERS.items() if key == "imageDigests" or not stack.get(key)}
     filled = stack.with_settings(missing | later)
     values = {key: value_to_text(value) for key, value in {**filled.declared, **filled.config}.items()}

@@ -250,7 +250,7 @@ class TestProd:
     @pytest.mark.long
     def test_changed_default_image_is_compared(self, checkout: Repository) -> None:
         checkout.edit("Pulumi.yaml", "default: postgres:17.", "default: postgres:18.")
-        assert "postgres:18." in section(preview_prod(checkout, fails=True), Section.IRREVERSIBLE)
+        assert "PostgreSQL version" in section(preview_prod(checkout, fails=True), Section.REFUSED)
 
     @pytest.mark.long
     def test_release_is_ok_and_short(self, checkout: Repository) -> None:

@@ -193,7 +193,7 @@ def test_image_that_the_project_pins_is_compared(tmp_path: Path) -> None:
     repository.shell(COMMIT)
     report = preview_edit(repository, "17.12", "18.3", "Pulumi.yaml")
     assert report.startswith("Review carefully")
-    assert "postgres:18.3" in section(report, Section.IRREVERSIBLE)
+    assert "from 17 to 18" in section(report, Section.DISRUPTIONS)
     assert not section(report, Section.NOT_COMPARED)
 
 

@@ -58,7 +58,8 @@ def render_stack(checkout: Checkout, options: RenderOptions) -> None:
             {key: secrets.make_secret_marker(key) for key in extra_secrets},
         )
         resources = preview_plan(workspace)
-        needed = needed_secrets(read_stack_file(workspace.stack_file))
+        written = read_stack_file(workspace.stack_file)["config"]
+        needed = needed_secrets({"config": add_declared_settings(temporary, written)})
         project = read_stack_file(temporary.project / "Pulumi.yaml")["name"]
     schema = yaml.safe_load((checkout.root / "Pulumi.yaml").read_text())["config"]
     descriptions = dict.fromkeys(program_secrets(stack_config), "A secret setting of your program")
