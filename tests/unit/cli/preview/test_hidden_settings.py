@@ -8,8 +8,10 @@ import yaml
 
 from eco2._base.paths import Checkout
 from eco2._cli.preview import hidden_settings, planning
+from eco2._cli.preview.environments import Environments
 from eco2._cli.preview.report import Report, Section
 from eco2._cli.preview.settings import Settings
+from eco2._cli.preview.sides import Side
 from eco2._engine.events import Events, Step
 from eco2._engine.settings import MANIFESTS, NO_DIGEST
 from eco2._engine.workspace import Workspace
@@ -74,3 +76,14 @@ def test_only_default_images_in_use_are_reported() -> None:
         report, events, Settings({"eco2:postgresImage": "postgres:17"}, None, {}), defaults
     )
     assert [key for key in defaults if key in report.text()] == ["eco2:redisImage"]
+
+
+@pytest.mark.parametrize(("wheel", "differs"), [("eco2_async-0.8.0", True), ("other-1.0", False)])
+def test_base_with_another_wheel_may_have_other_defaults(tmp_path: Path, wheel: str, differs: bool) -> None:
+    head, base = (Side(tmp_path / name, tmp_path / name) for name in ("head", "base"))
+    for side, requirement in ((head, "pytest"), (base, f"./{wheel}-py3-none-any.whl")):
+        side.project.mkdir()
+        (side.project / "Pulumi.yaml").write_text("name: shop\nruntime: python\n")
+        (side.project / "requirements.txt").write_text(requirement)
+    (base.project / f"{wheel}-py3-none-any.whl").touch()
+    assert Environments(head, base).may_differ_in("eco2-async") == differs
