@@ -1,4 +1,4 @@
-"""Lists the answers that are less safe in one commit than in another, and exits with 1 unless all are accepted."""
+"""Lists the answers that are less safe or more alarming in one commit than in another. Fails unless all are accepted."""
 
 import sys
 from argparse import ArgumentParser
@@ -12,7 +12,7 @@ parser = ArgumentParser(prog="python -m tests.regressions", description=__doc__)
 parser.add_argument("--only", choices=SUBJECTS, help="compare only this subject")
 parser.add_argument("--old", type=Release, default=RELEASES[-1], metavar="COMMIT", help="default: the last release")
 parser.add_argument("--new", type=Release, metavar="COMMIT", help="default: the working tree")
-parser.add_argument("--long", action="store_true", help="try all combinations, instead of a sample")
+parser.add_argument("--long", action="store_true", help="try far more combinations than the sample")
 parser.add_argument("--examples", type=int, default=3, metavar="N", help="the inputs to show for each cause")
 options = parser.parse_args()
 

@@ -1,4 +1,4 @@
-"""Gives the same inputs to two commits, and groups the answers that have become less safe by their cause."""
+"""Gives the same inputs to two commits, and groups the answers that have become worse by their cause."""
 
 import os
 import pickle
@@ -6,7 +6,7 @@ import subprocess
 import sys
 import tomllib
 import zlib
-from collections import defaultdict
+from collections import Counter, defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from fnmatch import fnmatchcase
 from importlib import import_module
@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 SUBJECTS = ("search", "model", "report", "check")
 """Each has a module with ``generate_inputs`` and ``list_losses``, and a script in answers/ that runs the product."""
+QUARTERS = (1, 2, 3, 4)
 ACCEPTED = Path(__file__).with_name("accepted.toml")
 
 _ASK = """
@@ -47,7 +48,7 @@ class Input(NamedTuple):
     @property
     def quarter(self) -> int:
         """A number from 1 to 4 that splits a long comparison. An input and its variations have the same one."""
-        return zlib.crc32((self.plain or self.title).encode()) % 4 + 1
+        return zlib.crc32((self.plain or self.title).encode()) % len(QUARTERS) + 1
 
 
 def is_sampled(title: str, one_in: int) -> bool:
@@ -57,8 +58,8 @@ def is_sampled(title: str, one_in: int) -> bool:
 
 def compare(
     subject: str, old: Path, new: Path, *, is_long: bool, quarter: int | None = None
-) -> tuple[int, dict[str, list[str]]]:
-    """Returns the number of inputs, and the titles of those with a less safe answer, by cause."""
+) -> tuple[int, dict[str, list[Input]]]:
+    """Returns the number of inputs, and those with a worse answer, by cause."""
     module = import_module(f"tests.regressions.{subject}")
     generated = module.generate_inputs((old, new), is_long)
     inputs = {item.title: item for item in generated if quarter in (None, item.quarter)}
@@ -71,7 +72,7 @@ def compare(
     for title, item in inputs.items():
         for loss in losses[title]:
             factor = inputs[item.plain].factor if loss in losses.get(item.plain, ()) else item.factor
-            causes[f"{loss}: {factor}" if factor else loss].append(title)
+            causes[f"{loss}: {factor}" if factor else loss].append(item)
     return len(inputs), dict(causes)
 
 
@@ -94,19 +95,43 @@ def read_accepted(subject: str) -> list[dict]:
     return tomllib.loads(ACCEPTED.read_text()).get(subject, [])
 
 
-def list_problems(causes: dict[str, list[str]], accepted: list[dict], *, is_long: bool, examples: int = 3) -> list[str]:
+def list_problems(
+    causes: dict[str, list[Input]],
+    accepted: list[dict],
+    *,
+    is_long: bool,
+    quarter: int | None = None,
+    examples: int = 3,
+) -> list[str]:
     """Describes the causes that are not accepted or exceed their count, and the entries that accept nothing."""
     problems = []
     remaining = dict(causes)
     for entry in accepted:
         matching = [cause for cause in remaining if fnmatchcase(cause, entry["cause"])]
-        found = sum(len(remaining[cause]) for cause in matching)
-        has_wrong_count = found > entry["count"] or (entry["count"] and not found)
-        if not entry["reason"] or (has_wrong_count and not is_long):
-            problems.append(f"{ACCEPTED.name} needs a reason and the count {found} for {entry['cause']!r}")
+        found = [item for cause in matching for item in remaining[cause]]
+        need = _check_long_counts(entry, found, quarter) if is_long else _check_count(entry, found)
+        if need or not entry["reason"]:
+            problems.append(f"{ACCEPTED.name} needs {need or 'a reason'} for {entry['cause']!r}")
         else:
-            remaining = {cause: titles for cause, titles in remaining.items() if cause not in matching}
-    for cause, titles in sorted(remaining.items(), key=lambda pair: -len(pair[1])):
-        shown = sorted(titles, key=len)[:examples]
-        problems.append("\n        ".join([f"{len(titles):>6}  {cause}", *(f"  {title}" for title in shown)]))
+            remaining = {cause: inputs for cause, inputs in remaining.items() if cause not in matching}
+    for cause, inputs in sorted(remaining.items(), key=lambda pair: -len(pair[1])):
+        shown = sorted((item.title for item in inputs), key=len)[:examples]
+        problems.append("\n        ".join([f"{len(inputs):>6}  {cause}", *(f"  {title}" for title in shown)]))
     return problems
+
+
+def _check_count(entry: dict, found: list[Input]) -> str | None:
+    """Returns the count that the entry needs, or None if its own is right."""
+    return f"the count {len(found)}" if _is_wrong(entry["count"], len(found)) else None
+
+
+def _check_long_counts(entry: dict, found: list[Input], quarter: int | None) -> str | None:
+    """Returns the long counts that the entry needs, or None. Only a quarter that was compared can be wrong."""
+    limits = entry.get("long_counts", [0] * len(QUARTERS))
+    counts = Counter(item.quarter for item in found)
+    needed = [counts[it] if quarter in (None, it) else limit for it, limit in zip(QUARTERS, limits, strict=True)]
+    return f"the long_counts {needed}" if any(map(_is_wrong, limits, needed)) else None
+
+
+def _is_wrong(limit: int, found: int) -> bool:
+    return found > limit or (limit > 0 and found == 0)

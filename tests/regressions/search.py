@@ -1,33 +1,69 @@
-"""Combines the items of both commits with their words for conditions and materials, and with situation tags."""
+"""Combines the items of both commits with their words for conditions and materials, with sizes and with tags."""
 
 import re
 import tomllib
+import zlib
+from collections import defaultdict
+from collections.abc import Iterator
 from itertools import product
+from pathlib import Path
 from re import _parser
+from typing import NamedTuple
 
 from tests.regressions.comparison import Input, is_sampled
 
 _SAFETY = {"생활계유해폐기물": 2, "재활용폐기물_전지": 1, "재활용폐기물_조명제품": 1, "재활용폐기물_전기전자제품": 1}
 """The bins that expect dangerous things."""
+_DETAILS = ("28cm", "500 ml", "2개", "(약 40 g)", "[리필]", "대형", "12W", "(set of 4)", "3 pack", "10 x 15 cm", "XL")
+_HARMLESS_NAMES = Path(__file__).with_name("harmless.toml")
+
+
+class _Item(NamedTuple):
+    rule: str
+    """A scan's model is assumed to choose this rule."""
+    names: list[str]
+    aliases: list[str]
+    kind: tuple[str, ...]
+    """The method, cases and warnings. Items of one kind differ only in their names."""
 
 
 def generate_inputs(roots, is_long):
+    """The long form tries each word on every kind of item, and includes the sample, which tries any word on any item."""
     items = {}
     for root in reversed(roots):
         items |= _read_items(root)
     words, tags = _read_modifiers(roots)
-    for rule, names, aliases in items.values():
-        for name in (*names, *(alias for alias in aliases if is_long or is_sampled(alias, 4))):
-            yield Input(name, (name, rule, []), "an item's own name")
-        for name, (word, group) in product(names, words.items()):
-            if name.isascii() == word.isascii():
-                for text in (f"{word} {name}", f"{name} {word}"):
-                    if is_long or is_sampled(text, 100):
-                        yield Input(text, (text, rule, []), f"words like {group}", name)
-        for tag in tags:
-            title = f"{names[0]}, tagged {tag}"
-            if is_long or is_sampled(title, 20):
-                yield Input(title, (names[0], rule, [tag]), f"the tag {tag}", names[0])
+    for rule, names in tomllib.loads(_HARMLESS_NAMES.read_text()).items():
+        yield from (Input(name, (name, rule, [], True), "a harmless name") for name in names)
+    for item in items.values():
+        yield from _vary_name(item, tags, is_long)
+    kinds = defaultdict(list)
+    for item in items.values():
+        kinds[item.kind].append(item)
+    for (word, group), kind in product(words.items(), kinds.values()):
+        phrases = [
+            Input(text, (text, item.rule, [], False), f"words like {group}", name)
+            for item in kind
+            for name in item.names
+            if name.isascii() == word.isascii()
+            for text in (f"{word} {name}", f"{name} {word}")
+        ]
+        yield from (phrase for phrase in phrases if is_sampled(phrase.title, 200))
+        if is_long and phrases:
+            yield min(phrases, key=lambda phrase: zlib.crc32(phrase.title.encode()))
+
+
+def _vary_name(item: _Item, tags: list[str], is_long: bool) -> Iterator[Input]:
+    for name in (*item.names, *(alias for alias in item.aliases if is_long or is_sampled(alias, 4))):
+        yield Input(name, (name, item.rule, [], True), "an item's own name")
+    for name, detail in product(item.names, _DETAILS):
+        text = f"{name} {detail}"
+        if is_long or is_sampled(text, 20):
+            yield Input(text, (text, item.rule, [], True), "a size or a count", name)
+    for tag in tags:
+        title = f"{item.names[0]}, tagged {tag}"
+        if is_long or is_sampled(title, 20):
+            yield Input(title, (item.names[0], item.rule, [tag], False), f"the tag {tag}", item.names[0])
 
 
 def _read_toml(root, pattern):
@@ -35,10 +71,14 @@ def _read_toml(root, pattern):
 
 
 def _read_items(root):
-    """Returns each item's rule, its two names and its aliases. A scan's model is assumed to choose that rule."""
     rules = {name: file.stem for file, it in _read_toml(root, "categories/*.toml").items() for name in it["methods"]}
     return {
-        key: (rules[method], [re.sub("^an? ", "", name) for name in item["name"]], item.get("also", []))
+        key: _Item(
+            rules[method],
+            [re.sub("^an? ", "", name) for name in item["name"]],
+            item.get("also", []),
+            (method, *item.get("cases", []), *item.get("warnings", [])),
+        )
         for room in _read_toml(root, "items/*.toml").values()
         for method, table in room.items()
         for key, item in table.items()
@@ -52,7 +92,7 @@ def _read_modifiers(roots):
     for value in _find_values(files, "words"):
         for group in value.values() if isinstance(value, dict) else [value]:
             phrases = group if isinstance(group, list) else _spell_out(_parser.parse(group))
-            phrases = [" ".join(phrase.split()) for phrase in phrases if phrase.strip()]
+            phrases = [" ".join(phrase.removesuffix("*").split()) for phrase in phrases if phrase.strip()]
             words = dict.fromkeys(phrases, phrases[0]) | words
     return words, sorted({tag for tags in _find_values(files, "tags") for tag in tags})
 
@@ -88,10 +128,32 @@ def list_losses(old, new):
         if before and not after:
             yield f"{way} has no answer"
         elif before:
-            yield from (f"{way} loses the warning {name}" for name in before["warnings"] - after["warnings"])
-            if _SAFETY.get(after["bin"], 0) < _SAFETY.get(before["bin"], 0):
-                yield f"{way} has a less safe bin"
-            if before["has_safer_steps"] and not after["has_safer_steps"]:
-                yield f"{way} loses the steps for a dangerous condition"
-            if after["is_rewarded"] and not before["is_rewarded"] and before["warnings"]:
-                yield f"{way} rewards a dangerous thing"
+            yield from (f"{way} {loss}" for loss in _list_lost_safety(before, after))
+        if after and old["is_harmless"]:
+            yield from (f"{way} {alarm}" for alarm in _list_false_alarms(before, after))
+
+
+def _list_lost_safety(before: dict, after: dict) -> Iterator[str]:
+    yield from (f"loses the warning {name}" for name in before["warnings"] - after["warnings"])
+    if before["calls_119"] and not after["calls_119"]:
+        yield "loses the call to 119"
+    elif before["is_emergency"] and not after["is_emergency"]:
+        yield "turns an emergency into a warning"
+    if _SAFETY.get(after["bin"], 0) < _SAFETY.get(before["bin"], 0):
+        yield "has a less safe bin"
+    if before["has_safer_steps"] and not after["has_safer_steps"]:
+        yield "loses the steps for a dangerous condition"
+    if after["is_rewarded"] and not before["is_rewarded"] and before["warnings"]:
+        yield "rewards a dangerous thing"
+
+
+def _list_false_alarms(before: dict | None, after: dict) -> Iterator[str]:
+    """Without an earlier answer, a warning may be the item's own, but an alarm is still new."""
+    for alarm in ("calls_119", "is_emergency", "has_safer_steps"):
+        if after[alarm] and not (before and (before[alarm] or before["is_emergency"])):
+            yield "gains an alarm"
+    if before and before["bin"]:
+        if after["warnings"] and not before["warnings"]:
+            yield "gains a warning"
+        if after["bin"] != before["bin"] and before["bin"] == before["expected_bin"]:
+            yield "loses its bin"

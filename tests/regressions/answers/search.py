@@ -1,25 +1,33 @@
 """Answers a name as the search does, and as a scan does whose model has chosen this name, rule and tags."""
 
 from app.rules import RECYCLABLE, rule_categories
-from app.rules.advice import list_disposal_steps, search_items
+from app.rules.advice import advice_for_match, list_disposal_steps, search_items
 from app.rules.catalogue import CASES, METHODS, RULES, WARNINGS
 from app.steps import _result
 
 WARNING_IDS = {warning.text.en: warning.id for warning in WARNINGS.values()}
 BINS = {method.label.en: method.rule for method in METHODS.values() if getattr(method, "label", None)}
 BINS |= {rule.name.en: rule.id for rule in RULES.values()}
-SAFER_STEPS = [
-    list_disposal_steps(METHODS[case.method], "en") for case in CASES.values() if getattr(case, "method", "")
-]
+SAFER_STEPS = {
+    tuple(list_disposal_steps(METHODS[case.method], "en"))
+    for case in CASES.values()
+    if getattr(case, "method", "") and not getattr(METHODS[case.method], "is_emergency", False)
+}
 
 
-def answer(name, rule, tags):
-    return {"the search": None if tags else search(name), "a scan": scan(name, rule, tags)}
+def answer(name, rule, tags, is_harmless):
+    return {
+        "the search": None if tags else search(name, rule),
+        "a scan": scan(name, rule, tags),
+        "is_harmless": is_harmless,
+    }
 
 
-def search(name):
+def search(name, rule):
+    """The steps are those of the page that the best match leads to."""
     for match in search_items(name, "en", limit=1):
-        return summarize(match, has_safer_steps=getattr(match.case, "replaces_steps", False), is_rewarded=False)
+        steps = advice_for_match(match.item, "", match.case and match.case.index, "en").disposal_steps
+        return summarize(match, steps, expected_bin=rule, is_rewarded=False)
     return None
 
 
@@ -32,8 +40,19 @@ def scan(name, rule, tags):
     if not advice.rule:
         return None
     is_rewarded = advice.rule.startswith(RECYCLABLE) and not _result.find_insufficiencies(seen, advice.rule, "en")
-    return summarize(advice, has_safer_steps=advice.disposal_steps in SAFER_STEPS, is_rewarded=is_rewarded)
+    return summarize(advice, advice.disposal_steps, expected_bin=rule, is_rewarded=is_rewarded)
 
 
-def summarize(advice, **more):
-    return {"bin": BINS[advice.category], "warnings": {WARNING_IDS[text] for text in advice.warnings}, **more}
+def summarize(advice, steps, **more):
+    """A text that is not in the catalogue's warnings is a notice. The warning about smoke counts as a call to 119."""
+    is_emergency = getattr(advice, "emergency", False)
+    calls = [text for text in advice.warnings if "119" in text and text not in WARNING_IDS]
+    warnings = {WARNING_IDS.get(text, "notice") for text in advice.warnings if text not in calls}
+    return {
+        "bin": None if "119" in advice.category else BINS[advice.category],
+        "warnings": warnings - {"smoke"},
+        "is_emergency": is_emergency,
+        "calls_119": is_emergency or bool(calls),
+        "has_safer_steps": tuple(steps[is_emergency:]) in SAFER_STEPS,
+        **more,
+    }

@@ -1,4 +1,4 @@
-"""Compares a quarter of all combinations. Together, they take too long for one piece of the long tests."""
+"""Compares a quarter of the long form's inputs. Together, they take too long for one piece of the long tests."""
 
 import pytest
 
