@@ -1,4 +1,4 @@
-"""Lists the answers that are less safe or more alarming in one commit than in another. Fails unless all are accepted."""
+"""Lists the answers that are less safe or more alarming than in another commit. Fails unless all are accepted."""
 
 import sys
 from argparse import ArgumentParser

@@ -28,7 +28,7 @@ class _Item(NamedTuple):
 
 
 def generate_inputs(roots, is_long):
-    """The long form tries each word on every kind of item, and includes the sample, which tries any word on any item."""
+    """The long form tries each word on every kind of item, besides the sample of any word on any item."""
     items = {}
     for root in reversed(roots):
         items |= _read_items(root)
@@ -149,10 +149,15 @@ def _list_lost_safety(before: dict, after: dict) -> Iterator[str]:
 
 def _list_false_alarms(before: dict | None, after: dict) -> Iterator[str]:
     """Without an earlier answer, a warning may be the item's own, but an alarm is still new."""
-    for alarm in ("calls_119", "is_emergency", "has_safer_steps"):
-        if after[alarm] and not (before and (before[alarm] or before["is_emergency"])):
+    for alarm in (
+        "calls_119",
+        "is_emergency",
+    ):
+        if after[alarm] and not (before and before[alarm]):
             yield "gains an alarm"
     if before and before["bin"]:
+        if after["has_safer_steps"] and not before["has_safer_steps"] and not before["warnings"]:
+            yield "gains an alarm"
         if after["warnings"] and not before["warnings"]:
             yield "gains a warning"
         if after["bin"] != before["bin"] and before["bin"] == before["expected_bin"]:

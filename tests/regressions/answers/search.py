@@ -2,17 +2,14 @@
 
 from app.rules import RECYCLABLE, rule_categories
 from app.rules.advice import advice_for_match, list_disposal_steps, search_items
-from app.rules.catalogue import CASES, METHODS, RULES, WARNINGS
+from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, WARNINGS
 from app.steps import _result
 
 WARNING_IDS = {warning.text.en: warning.id for warning in WARNINGS.values()}
 BINS = {method.label.en: method.rule for method in METHODS.values() if getattr(method, "label", None)}
 BINS |= {rule.name.en: rule.id for rule in RULES.values()}
-SAFER_STEPS = {
-    tuple(list_disposal_steps(METHODS[case.method], "en"))
-    for case in CASES.values()
-    if getattr(case, "method", "") and not getattr(METHODS[case.method], "is_emergency", False)
-}
+SAFER_METHODS = [METHODS[case.method] for case in CASES.values() if getattr(case, "method", "")]
+SAFER_STEPS = [list_disposal_steps(method, "en") for method in SAFER_METHODS if "119" not in method.category.en]
 
 
 def answer(name, rule, tags, is_harmless):
@@ -53,6 +50,14 @@ def summarize(advice, steps, **more):
         "warnings": warnings - {"smoke"},
         "is_emergency": is_emergency,
         "calls_119": is_emergency or bool(calls),
-        "has_safer_steps": tuple(steps[is_emergency:]) in SAFER_STEPS,
+        "has_safer_steps": has_safer_steps(advice, steps[is_emergency:]),
         **more,
     }
+
+
+def has_safer_steps(advice, steps):
+    """The usual steps of some things are also the safer steps of others."""
+    usual = METHODS[ITEMS[advice.item].method if advice.item else RULES[advice.rule].default_method]
+    return steps in SAFER_STEPS and (
+        steps != list_disposal_steps(usual, "en") or bool(advice.item and usual in SAFER_METHODS)
+    )
