@@ -7,12 +7,14 @@ languages.
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from datetime import date
+from functools import lru_cache
 
 from pydantic import BaseModel, Field
 
-from app.rules import _search, rule_name
+from app.rules import rule_name
 from app.rules._conditions import SPECIAL_RULES
-from app.rules._search.conditions import find_method
+from app.rules._search import Match, find_matching_items, read_name
+from app.rules._search.effects import EFFECTS, Assessment, add_case, assess
 from app.rules._search.phrases import choose_name
 from app.rules.catalogue import (
     CASES,
@@ -22,19 +24,18 @@ from app.rules.catalogue import (
     RULES,
     SOURCES,
     WARNINGS,
-    Case,
     Item,
     Language,
     Method,
     Text,
 )
 from app.rules.identification import Identification, identify, list_reported_dangers
-from app.runtime.caching import cache
 
 _LIKELY = 0.1
 """The probability from which a guess adds its warnings and its steps as a case."""
 
 _IF_IT_IS = Text("{}인 경우", "If it is {}")
+_IF_THEN = Text("{}에는 {}", "{}, {}")
 _OR = Text(" 또는 ", " or ")
 _LEAVE_INTACT = Text(
     "모양 그대로 둬요. 가스나 약품처럼 위험한 것이 들어 있으면 다음 단계 대신 주민센터에 문의해요.",
@@ -71,13 +72,15 @@ class ConditionalAdvice(BaseModel):
 
 
 class MatchedCase(ConditionalAdvice):
-    index: int = Field(description="The position of this case in the item's `cases`, from 0.")
+    index: int = Field(description="The number by which a request for the item chooses this case.")
     replaces_steps: bool = Field(description="Whether the case is so dangerous that the item's own steps do not apply.")
 
 
 class ItemMatch(ItemSummary):
     exact: bool = Field(description="False if the item is only a guess, because the query is not one of its names.")
-    emergency: bool = Field(default=False, description="Whether the advice is for an emergency. Show it at once.")
+    emergency: bool = Field(
+        default=False, description="Whether the advice starts with safety steps. Show them at once."
+    )
     warnings: list[str] = Field(description="The dangers of the item and of the query. Show them with its name.")
     case: MatchedCase | None = Field(description='The case that a word of the query, such as "leaking", refers to.')
 
@@ -87,9 +90,8 @@ class Advice(BaseModel):
     name: str | None = Field(description="The item's display name, or null if the item was not identified.")
     rule: str | None = Field(description="The rule's identifier, or null if no rule applies.")
     category: str | None = Field(description="Where the thing goes. This is usually the rule's display name.")
-    emergency: bool = Field(
-        default=False, description="Whether the steps are about getting to safety. Show them before anything else."
-    )
+    emergency: bool = Field(default=False, description="Whether there are `safety_steps`. Show them before all else.")
+    safety_steps: list[str] = Field(default=[], description="The first `disposal_steps`, which get people to safety.")
     disposal_steps: list[str] = Field(description="The steps that apply to this thing, in order.")
     cases: list[ConditionalAdvice] = Field(description="Advice that applies only under a condition.")
     warnings: list[str] = Field(description="Dangers of the thing, or of what it may be.")
@@ -119,14 +121,15 @@ class RuleSummary(BaseModel):
 def list_items(language: Language = DEFAULT_LANGUAGE) -> list[ItemMatch]:
     """Returns all items, sorted by name."""
     items = sorted(ITEMS.values(), key=lambda item: item.label(language).casefold())
-    return [_describe_match(_search.Match(item, exact=True), language) for item in items]
+    return [_describe_match(Match(assess(item, frozenset(), frozenset()), exact=True), language) for item in items]
 
 
 def search_items(query: str, language: Language = DEFAULT_LANGUAGE, limit: int | None = 20) -> list[ItemMatch]:
     """Returns the items that match a Korean or English query, best match first, with their names in ``language``."""
+    reading = read_name(query)
     return [
-        _describe_match(match, language, choose_name(match.item, query, language) if match.exact else None)
-        for match in _search.find_matching_items(query)[:limit]
+        _describe_match(it, language, choose_name(it.advice.item, reading.description, language) if it.exact else None)
+        for it in find_matching_items(reading)[:limit]
     ]
 
 
@@ -169,11 +172,13 @@ def advice_for_item(item: str, language: Language = DEFAULT_LANGUAGE) -> Advice:
 def advice_for_match(item: str, name: str, case: int | None, language: Language = DEFAULT_LANGUAGE) -> ItemAdvice:
     """Returns an item's advice for the name and the case's index of a search match. Unknown ones are ignored."""
     found = ITEMS[item]
-    advice = advice_for_item(item, language).model_copy(update={"name": choose_name(found, name, language)})
-    chosen = next((CASES[id] for index, id in enumerate(found.all_cases) if index == case), None)
-    if chosen and chosen.method:
-        advice = _replace_steps(advice, METHODS[chosen.method], language)
-    return ItemAdvice(**dict(advice), case=_describe_matched_case(found, chosen, language) if chosen else None)
+    chosen = next((id for index, id in enumerate(_list_choosable_cases(found)) if index == case), None)
+    thing = identify(found.rule, found.name.ko, ())
+    assessed = add_case(thing.notices, chosen) if chosen else thing.notices
+    safer_method = assessed.method if assessed.has_other_steps else None
+    thing = thing._replace(safer_method=safer_method, notices=assessed, is_emergency=assessed.is_emergency)
+    advice = _describe_thing(found.rule, name, thing, (), language)
+    return ItemAdvice(**dict(advice), case=_describe_matched_case(assessed, chosen, language) if chosen else None)
 
 
 def advice_for_scan(
@@ -189,9 +194,14 @@ def advice_for_scan(
     If the name identifies no item of the rule, the steps are those on which most guesses agree, or else the rule's
     default steps. Likely guesses with other steps then become cases. Guesses of unknown items are ignored. A dangerous
     item that the name suggests adds its warnings, and its steps as a case if the rule excludes it. A dangerous
-    condition, such as a swollen battery, replaces the steps.
+    condition, such as a swollen battery, replaces the steps. A notice about fire or gas comes before them.
     """
-    thing = identify(rule, name, tags)
+    return _describe_thing(rule, name or "", identify(rule, name, tags), guesses, language)
+
+
+def _describe_thing(
+    rule: str | None, name: str, thing: Identification, guesses: Sequence[Guess], language: Language
+) -> Advice:
     item = thing.item
     odds = [(ITEMS[guess.item], guess.probability) for guess in guesses if guess.item in ITEMS]
     method = METHODS[item.method] if item else _find_likeliest_method(rule, odds)
@@ -202,18 +212,26 @@ def advice_for_scan(
     cases += _describe_cases(own_cases, language)
     certain = [(candidate, 1.0) for candidate in (item, *thing.dangers) if candidate]
     warnings = _select_warnings(method, certain + odds, thing.tags)
-    advice = Advice(
+    warnings += thing.notices.warnings if thing.notices.has_other_steps else ()
+    steps = _list_safe_steps(method, thing, warnings, language) if method else []
+    if thing.safer_method:
+        # The item's cases are replaced too, because they assume its steps.
+        method = thing.safer_method
+        steps, cases = list_disposal_steps(method, language), _describe_cases(method.cases, language)
+        warnings += method.warnings
+    safety_steps = _list_notices([thing.notices.alarm] if thing.is_emergency else [], language)
+    return Advice(
         item=item.id if item else None,
-        name=choose_name(item, name or "", language) if item else None,
+        name=choose_name(item, read_name(name).description, language) if item else None,
         rule=rule,
         category=method.category.to(language) if method else None,
-        emergency=method is not None and method.is_emergency,
-        disposal_steps=_list_safe_steps(method, thing, warnings, language) if method else [],
+        emergency=thing.is_emergency,
+        safety_steps=safety_steps,
+        disposal_steps=safety_steps + steps,
         cases=cases,
-        warnings=[WARNINGS[id].text.to(language) for id in warnings],
+        warnings=_list_warnings(thing.notices, thing.is_emergency, warnings, language),
         notice=_NOTICE.to(language),
     )
-    return _replace_steps(advice, thing.safer_steps.method, language) if thing.safer_steps else advice
 
 
 def list_disposal_steps(method: Method, language: Language) -> list[str]:
@@ -221,52 +239,51 @@ def list_disposal_steps(method: Method, language: Language) -> list[str]:
     return [step.to(language) for step in method.steps]
 
 
-def join_alternatives(items: Iterable[Item], language: Language) -> str:
-    """Joins the items' names with "or", for use in a sentence."""
-    return _OR.to(language).join(item.name.to(language) for item in items)
-
-
 def _describe_cases(cases: Iterable[str], language: Language) -> list[ConditionalAdvice]:
     return [ConditionalAdvice(when=CASES[id].when.to(language), then=CASES[id].then.to(language)) for id in cases]
 
 
-def _describe_matched_case(item: Item, case: Case, language: Language) -> MatchedCase:
+def _list_choosable_cases(item: Item) -> list[str]:
+    """The item's own cases keep their positions, and the notices that any item can get follow them."""
+    return list(dict.fromkeys((*item.all_cases, *EFFECTS.notices)))
+
+
+def _describe_matched_case(advice: Assessment, case: str, language: Language) -> MatchedCase:
     return MatchedCase(
-        when=case.when.to(language),
-        then=case.then.to(language),
-        index=item.all_cases.index(case.id),
-        replaces_steps=case.method is not None,
+        **dict(_describe_cases([case], language)[0]),
+        index=_list_choosable_cases(advice.item).index(case),
+        replaces_steps=advice.has_other_steps or advice.is_emergency,
     )
 
 
-def _replace_steps(advice: Advice, method: Method, language: Language) -> Advice:
-    """Returns the advice with the method's steps. The item's cases are replaced too, because they assume its steps."""
-    warnings = [WARNINGS[id].text.to(language) for id in method.warnings]
-    replaced = {
-        "category": method.category.to(language),
-        "emergency": method.is_emergency,
-        "disposal_steps": list_disposal_steps(method, language),
-        "cases": _describe_cases(method.cases, language),
-        "warnings": list(dict.fromkeys(advice.warnings + warnings)),
-    }
-    return advice.model_copy(update=replaced)
+def _list_notices(cases: Iterable[str | None], language: Language) -> list[str]:
+    """Returns each case as a text that starts with its condition."""
+    described = _describe_cases(filter(None, cases), language)
+    return [_IF_THEN.to(language).format(case.when, case.then[0].lower() + case.then[1:]) for case in described]
 
 
-@cache
-def _describe_match(match: _search.Match, language: Language, name: str | None = None) -> ItemMatch:
+def _list_warnings(notices: Assessment, is_emergency: bool, ids: Iterable[str], language: Language) -> list[str]:
+    """The notices come first, unless the alarm is a step of an emergency."""
+    first = _list_notices([None if is_emergency else notices.alarm, notices.caution], language)
+    return first + [WARNINGS[id].text.to(language) for id in dict.fromkeys(ids)]
+
+
+@lru_cache(maxsize=8192)
+def _describe_match(match: Match, language: Language, name: str | None = None) -> ItemMatch:
     """The result is shared between callers: do not change it."""
-    item = match.item
-    case = CASES[match.case] if match.case else None
-    method = find_method(item, match.case)
+    advice, item = match.advice, match.advice.item
+    # A client passes back one case. The steps that follow an emergency allow for any damage.
+    keeps_case = advice.has_other_steps and not advice.is_emergency
+    case = advice.case if keeps_case else advice.alarm or advice.caution or advice.case
     return ItemMatch(
         item=item.id,
         name=name or item.label(language),
         rule=item.rule,
-        category=method.category.to(language),
+        category=advice.method.category.to(language),
         exact=match.exact,
-        emergency=method.is_emergency,
-        warnings=[WARNINGS[id].text.to(language) for id in match.list_warnings()],
-        case=_describe_matched_case(item, case, language) if case else None,
+        emergency=advice.is_emergency,
+        warnings=_list_warnings(advice, advice.is_emergency, advice.warnings, language),
+        case=_describe_matched_case(advice, case, language) if case else None,
     )
 
 
@@ -274,7 +291,7 @@ def _list_safe_steps(method: Method, thing: Identification, warnings: Sequence[s
     """Returns the method's steps. If they do not allow for one of the warnings, a precaution replaces risky steps."""
     steps = list_disposal_steps(method, language)
     unexpected = set(warnings) - set(thing.item.all_warnings if thing.item else method.warnings)
-    if not unexpected:
+    if not unexpected and not (thing.notices.alarm and method.risky_steps):
         return steps
     safe = [step for position, step in enumerate(steps, 1) if position not in method.risky_steps]
     # Even rinsing or an ordinary bin is unsafe if the name or a tag suggests dangerous contents.
@@ -297,20 +314,18 @@ def _list_alternative_cases(
     by_steps = defaultdict(list)
     for item, probability in odds:
         if probability >= _LIKELY:
-            by_steps[" ".join(list_disposal_steps(METHODS[item.method], language))].append(item)
+            by_steps[" ".join(list_disposal_steps(METHODS[item.method], language))].append(item.name.to(language))
     if chosen:
         by_steps.pop(" ".join(list_disposal_steps(chosen, language)), None)
-    return [
-        ConditionalAdvice(when=_IF_IT_IS.to(language).format(join_alternatives(items, language)), then=then)
-        for then, items in by_steps.items()
-    ]
+    when, separator = _IF_IT_IS.to(language), _OR.to(language)
+    return [ConditionalAdvice(when=when.format(separator.join(names)), then=then) for then, names in by_steps.items()]
 
 
 def _select_warnings(method: Method | None, odds: Sequence[tuple[Item, float]], tags: frozenset[str]) -> list[str]:
     """Returns the ids of the warnings that apply. Guesses with the same danger count together."""
     totals = _sum_by_key((warning, probability) for item, probability in odds for warning in item.all_warnings)
     likely = [warning for warning, total in totals.items() if total >= _LIKELY]
-    return list(dict.fromkeys([*(method.warnings if method else ()), *likely, *list_reported_dangers(tags)]))
+    return [*(method.warnings if method else ()), *likely, *list_reported_dangers(tags)]
 
 
 def _sum_by_key(shares: Iterable[tuple[str, float]]) -> dict[str, float]:

@@ -4,10 +4,8 @@ An item has a method, which says how to dispose of it. A method belongs to the r
 Every text in the files is a pair: Korean, then English.
 """
 
-import tomllib
 from collections.abc import Iterable, Iterator
 from datetime import date
-from pathlib import Path
 from typing import Any, Literal, TypeVar
 
 from pydantic import BaseModel, ConfigDict, Field
@@ -16,9 +14,7 @@ from app.domain.languages import DEFAULT_LANGUAGE as DEFAULT_LANGUAGE
 from app.domain.languages import LANGUAGES as LANGUAGES
 from app.domain.languages import Language as Language
 from app.domain.languages import Text as Text
-from app.rules import RULE_NAMES
-
-_FOLDER = Path(__file__).parent
+from app.rules import FOLDER, RULE_NAMES, read_toml
 
 
 class _Entry(BaseModel):
@@ -26,6 +22,9 @@ class _Entry(BaseModel):
 
     id: str
     """The entry's key in its file."""
+
+    def __hash__(self) -> int:
+        return hash(self.id)
 
 
 class Source(_Entry):
@@ -59,8 +58,6 @@ class Method(_Entry):
     rule: str
     label: Text | None = None
     """Replaces the rule's display name, if that would point to another bin than the steps do."""
-    is_emergency: bool = False
-    """Whether the steps are about getting to safety, and not about disposal."""
     prepare: tuple[Text, ...] = ()
     risky_steps: tuple[int, ...] = ()
     """The positions in ``prepare``, from 1, of the steps that could hurt if the thing is something else."""
@@ -134,10 +131,6 @@ class Item(_Entry):
 _E = TypeVar("_E", bound=_Entry)
 
 
-def _read_toml(name: str | Path) -> dict[str, Any]:
-    return tomllib.loads((_FOLDER / name).read_text(encoding="utf-8"))
-
-
 def _parse_entries(kind: type[_E], table: dict[str, Any], **shared: str) -> Iterator[_E]:
     return (kind.model_validate({"id": key, **shared, **fields}) for key, fields in table.items())
 
@@ -146,26 +139,26 @@ def _index_by_id(entries: Iterable[_E]) -> dict[str, _E]:
     by_id: dict[str, _E] = {}
     for entry in entries:
         if by_id.setdefault(entry.id, entry) is not entry:
-            raise ValueError(f"{type(entry).__name__} {entry.id!r} is defined twice in {_FOLDER}: rename one of them")
+            raise ValueError(f"{type(entry).__name__} {entry.id!r} is defined twice in {FOLDER}: rename one of them")
     return by_id
 
 
 def _load_rules() -> tuple[dict[str, Rule], dict[str, Method], dict[str, Case]]:
-    files = {name: _read_toml(f"categories/{name}.toml") for name in RULE_NAMES}
+    files = {name: read_toml(f"categories/{name}.toml") for name in RULE_NAMES}
     methods: list[Method] = []
-    cases = list(_parse_entries(Case, _read_toml("cases.toml")))
+    cases = list(_parse_entries(Case, read_toml("cases.toml")))
     for name, file in files.items():
         methods += _parse_entries(Method, file.pop("methods"), rule=name)
         cases += _parse_entries(Case, file.pop("cases", {}))
     return _index_by_id(_parse_entries(Rule, files)), _index_by_id(methods), _index_by_id(cases)
 
 
-SOURCES = _index_by_id(_parse_entries(Source, _read_toml("sources.toml")))
-WARNINGS = _index_by_id(_parse_entries(Hazard, _read_toml("warnings.toml")))
+SOURCES = _index_by_id(_parse_entries(Source, read_toml("sources.toml")))
+WARNINGS = _index_by_id(_parse_entries(Hazard, read_toml("warnings.toml")))
 RULES, METHODS, CASES = _load_rules()
 ITEMS = _index_by_id(
     item
-    for room in sorted(_FOLDER.glob("items/*.toml"))
-    for method, table in _read_toml(room).items()
+    for room in sorted(FOLDER.glob("items/*.toml"))
+    for method, table in read_toml(room).items()
     for item in _parse_entries(Item, table, method=method)
 )

@@ -4,28 +4,19 @@ A name overrules the category only for a danger or a known mistake. It never mov
 reports a danger, the new bin must be safer, or the named item must have that danger.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
-from app.rules import NO_WASTE_TAG, UNSURE_TAG
+from app.rules import NO_WASTE_TAG, RECYCLABLE, UNSURE_TAG
 from app.rules._conditions import CONDITIONS, MATERIAL_RULES, SPECIAL_RULES, Insufficiency
-from app.rules._search import extract_name
-from app.rules._search.compounds import APPLIANCES, BATTERIES, BLADE_METHOD, HAZARDOUS, MATERIALS, split_known
-from app.rules._search.conditions import (
-    Override,
-    find_conditions,
-    find_override,
-    rank_method,
-    select_case,
-    strip_purposes,
-)
+from app.rules._search import Reading, read_name, words
+from app.rules._search.compounds import APPLIANCES, BATTERIES, BLADE_METHOD, GENERAL, HAZARDOUS, list_material_rules
+from app.rules._search.effects import EFFECTS, Assessment, assess, change_item, find_tagged_conditions, rank_method
 from app.rules._search.names import find_exact_matches
-from app.rules._search.phrases import Reading, read_name
-from app.rules._search.text import normalize_text, split_units
-from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, WARNINGS, Item, Language, Method, Text
+from app.rules._search.phrases import Meaning
+from app.rules.catalogue import ITEMS, METHODS, RULES, WARNINGS, Item, Language, Method, Text
 from app.runtime.caching import cache
 
-_GENERAL = "일반종량제폐기물"
 _CLEAR_PET = "재활용폐기물_무색페트병"
 _NOT_CLEAR_PET_TAGS = frozenset({"색깔_있음", "기름때_있음"})
 _DOUBT_TAGS = frozenset({UNSURE_TAG, "용도_불분명"})
@@ -36,11 +27,11 @@ _CHECK_DANGER = Text(
     "‘{}’일 수 있어요. 그렇다면 여기에 버리면 안 되니 먼저 확인해 주세요.",
     "It may be or contain {}, which must not go in this bin. Check that first.",
 )
-
-
-class SaferSteps(NamedTuple):
-    method: Method
-    summary: Text
+_OTHER_STEPS = Text(
+    "이 상태로는 평소의 수거함에 넣으면 안 돼요. 안내된 단계를 따라 주세요.",
+    "It must not go in its usual bin in this condition. Follow the steps instead.",
+)
+_WAIT = Text("불이 붙었거나 가스가 새지 않는지 먼저 확인해 주세요.", "First check that there is no fire or gas leak.")
 
 
 class Identification(NamedTuple):
@@ -54,57 +45,58 @@ class Identification(NamedTuple):
     """The dangers that result from damage. Their precautions apply under any rule."""
     tags: frozenset[str]
     """The model's tags, and those that the name implies."""
-    safer_steps: SaferSteps | None
-    """The steps that replace the thing's own, because its name or a tag reports a dangerous condition."""
+    safer_method: Method | None
+    """The method that replaces the thing's own, because its name or a tag reports a dangerous condition."""
+    notices: Assessment
+    """The most urgent advice for anything that the thing may be. Its alarm and its caution apply."""
+    is_emergency: bool
 
 
 def decide_rule(rule: str | None, name: str | None, tags: Sequence[str]) -> str | None:
     """Returns the model's rule, or that of the named item if the name may overrule the model."""
     if NO_WASTE_TAG in tags and rule is None:
         return None
-    name = name or ""
-    all_tags = _collect_tags(name, tags)
-    reading = _read_in_context(name, rule, all_tags)
-    replacements = _find_replacements(name, tags)
-    items = _list_candidates(reading, rule, replacements)
-    rules = {item.rule for item in items}
+    reading = read_name(name or "")
+    all_tags = _collect_tags(reading, tags)
+    meaning = _read_in_context(reading, rule, all_tags)
+    candidates = _list_candidates(meaning, rule, reading.conditions | find_tagged_conditions(tags))
+    rules = {item.rule for item in candidates}
     if len(rules) != 1 or rule in rules:
         return rule
-    item = items[0]
-    if any(METHODS[method].rule == rule and damaged is item for method, damaged in replacements.items()):
+    item, intact = next(iter(candidates.items()))
+    if intact.rule == rule:
         # The rule itself refuses its items once they are broken or colored. Only shards explain a broken lamp's tag.
         explained = {_BROKEN_LAMP_TAG} if "sharp" in item.all_warnings else set()
         return item.rule if _covers_reported_dangers(item, all_tags - explained) else rule
     is_danger = bool(item.all_warnings) or (item.rule in SPECIAL_RULES and rule not in SPECIAL_RULES)
-    has_reason = reading.is_certain and (is_danger or rule is None)
-    has_reason = has_reason or _is_known_mistake(item, rule, reading, name, all_tags)
+    has_reason = meaning.is_certain and (is_danger or rule is None)
+    has_reason = has_reason or _is_known_mistake(item, rule, meaning, reading, all_tags)
     return item.rule if has_reason and _is_safe_move(item, rule, all_tags) else rule
 
 
 def identify(rule: str | None, name: str | None, tags: Sequence[str]) -> Identification:
     """Returns what the thing is under a rule that has been decided."""
-    name = name or ""
-    all_tags = _collect_tags(name, tags)
-    reading = _read_in_context(name, rule, all_tags)
-    replacements = _find_replacements(name, tags)
-    items = _list_candidates(reading, rule, replacements)
-    is_sure = reading.is_exact and not all_tags & _DOUBT_TAGS
-    item = next((item for item in items if item.rule == rule and (is_sure or not _adds_risky_steps(item))), None)
-    others = [] if item else items
-    # A damaged button cell can still be swallowed.
-    intact = [other for other in reading.items[:1] if item and other.method in replacements and other.rule == rule]
-    suspects = {other.id: other for other in (*others, *intact, *reading.dangers) if other is not item}
-    dangers = tuple(other for other in suspects.values() if other.all_warnings)
+    reading = read_name(name or "")
+    all_tags = _collect_tags(reading, tags)
+    meaning = _read_in_context(reading, rule, all_tags)
+    conditions = reading.conditions | find_tagged_conditions(tags)
+    candidates = _list_candidates(meaning, rule, conditions)
+    is_sure = meaning.is_exact and not all_tags & _DOUBT_TAGS
+    item = next((item for item in candidates if item.rule == rule and (is_sure or not _adds_risky_steps(item))), None)
+    others = [] if item else list(candidates)
     own = item or _describe_unknown_thing(rule)
-    override = find_override(find_conditions(normalize_text(name)), item or next(iter(items), own), own.all_cases)
-    replacing = override if override and rule and override.outranks(own) else None
-    if override:
-        dangers += override.earlier if replacing else (override.item, *override.earlier)
+    assessed = [assess(candidates.get(own, own), conditions, reading.conditions), *_assess_suggestions(reading, others)]
+    suspects = (*others, *meaning.dangers, *(other for it in assessed for other in (it.item, *it.gained)))
+    dangers = tuple(other for other in dict.fromkeys(suspects) if other is not item and other.all_warnings)
     mistakes = [other for other in others if rule in SPECIAL_RULES and other.id in RULES[rule].not_these]
     excluded = tuple(other for other in dict.fromkeys((*dangers, *mistakes)) if _is_excluded(other, rule))
-    damaged = tuple(danger for danger in dangers if danger in replacements.values())
-    safer_steps = _find_safer_steps(rule, own, name, all_tags, replacing) if rule else None
-    return Identification(item, dangers, excluded, damaged, all_tags, safer_steps)
+    damaged = tuple(danger for danger in dangers if any(row.item == danger.id for row in EFFECTS.changes))
+    supported = [it for it in assessed[1:] if not item and reading.candidates.is_known and _is_supported(it, rule)]
+    methods = [it.method for it in (assessed[0], *supported)]
+    safer_method = _find_safer_method(rule, own, all_tags, methods) if rule else None
+    notices = max(assessed, key=lambda it: (it.is_emergency, bool(it.alarm), bool(it.caution), len(it.warnings)))
+    is_emergency = notices.is_emergency or bool(notices.alarm and not (candidates or reading.candidates.is_known))
+    return Identification(item, dangers, excluded, damaged, all_tags, safer_method, notices, is_emergency)
 
 
 def list_insufficiencies(rule: str, name: str | None, tags: Sequence[str], language: Language) -> list[str]:
@@ -112,9 +104,9 @@ def list_insufficiencies(rule: str, name: str | None, tags: Sequence[str], langu
     thing = identify(rule, name, tags)
     found = [_CHECK_DANGER.to(language).format(danger.name.to(language)) for danger in thing.excluded[:1]]
     found += [entry.text.to(language) for entry in _list_reported_insufficiencies(rule, thing.tags)]
-    if not found and thing.safer_steps and thing.safer_steps.method.category != RULES[rule].name:
-        return [thing.safer_steps.summary.to(language)]
-    return found
+    if not found and thing.safer_method and thing.safer_method.category != RULES[rule].name:
+        return [_OTHER_STEPS.to(language)]
+    return found or ([_WAIT.to(language)] if thing.is_emergency and rule.startswith(RECYCLABLE) else [])
 
 
 def list_reported_dangers(tags: frozenset[str]) -> list[str]:
@@ -129,41 +121,44 @@ def _list_reported_insufficiencies(rule: str, tags: frozenset[str]) -> list[Insu
 @cache
 def _describe_unknown_thing(rule: str | None) -> Item:
     """Returns an item that has only what all things of the rule have."""
-    entry = RULES[rule or _GENERAL]
+    entry = RULES[rule or GENERAL]
     return Item(id=entry.id, method=entry.default_method, name=entry.name)
 
 
-def _find_safer_steps(
-    rule: str, thing: Item, name: str, tags: frozenset[str], override: Override | None
-) -> SaferSteps | None:
-    """Returns the most urgent steps for a dangerous condition: those of a case, of a tag or of a word in the name."""
-    described = select_case(find_conditions(normalize_text(name), tags), thing.all_cases)
-    options = [(CASES[described].method, CASES[described].then)] if described else []
-    options += [(entry.method, entry.text) for entry in _list_reported_insufficiencies(rule, tags)]
-    steps = [SaferSteps(METHODS[method], text) for method, text in options if method and method != thing.method]
-    if override:
-        steps.append(SaferSteps(override.method, _join_steps(override.method)))
-    return min(steps, key=lambda option: rank_method(option.method), default=None)
+def _assess_suggestions(reading: Reading, items: list[Item]) -> list[Assessment]:
+    """Returns the advice for the first of the items and the search's best match, if the name reports a danger."""
+    if not any(words.CONDITIONS[name].is_danger for name in reading.conditions):
+        return []
+    return [assess(it, reading.conditions, reading.conditions) for it in items[:1] + [*reading.candidates.items][:1]]
 
 
-def _join_steps(method: Method) -> Text:
-    return Text(" ".join(step.ko for step in method.steps), " ".join(step.en for step in method.steps))
+def _is_supported(suggestion: Assessment, rule: str | None) -> bool:
+    """Returns whether an unidentified thing gets these steps, because the category agrees or in an emergency."""
+    if suggestion.item.rule == rule:
+        return suggestion.has_other_steps
+    return suggestion.is_emergency and rule not in SPECIAL_RULES
 
 
-def _is_known_mistake(item: Item, rule: str | None, reading: Reading, name: str, tags: frozenset[str]) -> bool:
+def _find_safer_method(rule: str, thing: Item, tags: frozenset[str], methods: list[Method]) -> Method | None:
+    """Returns the most urgent method for a dangerous condition that the name or a tag reports."""
+    tagged = [METHODS[entry.method] for entry in _list_reported_insufficiencies(rule, tags) if entry.method]
+    return min((method for method in methods + tagged if method.id != thing.method), key=rank_method, default=None)
+
+
+def _is_known_mistake(item: Item, rule: str | None, meaning: Meaning, reading: Reading, tags: frozenset[str]) -> bool:
     """Returns whether the item is often put under the rule, and this thing is not a variant that belongs there."""
     if rule is None or (item.rule == _CLEAR_PET and tags & _NOT_CLEAR_PET_TAGS):
         return False
-    if CONDITIONS.variants.get(rule) in item.all_cases and _list_rules_of_materials(name) <= {rule}:
+    if CONDITIONS.variants.get(rule) in item.all_cases and list_material_rules(reading.description.text) <= {rule}:
         return False
     if item.rule in MATERIAL_RULES and rule not in MATERIAL_RULES:
         # A model may not know that the item is now recycled. But it may also have seen why this one is not.
         is_fit = not tags & _MIXED_TAGS and not _list_reported_insufficiencies(item.rule, tags)
-        return is_fit and reading.is_certain and item.id in RULES[rule].not_these
+        return is_fit and meaning.is_certain and item.id in RULES[rule].not_these
     if item.id in RULES[rule].not_these:
         # The category supports the match, so an unknown modifier casts no doubt on it.
-        return not reading.is_generic
-    return reading.is_certain and item.rule in CONDITIONS.mistakes.get(rule, ())
+        return not meaning.is_generic
+    return meaning.is_certain and item.rule in CONDITIONS.mistakes.get(rule, ())
 
 
 def _is_safe_move(item: Item, rule: str | None, tags: frozenset[str]) -> bool:
@@ -187,60 +182,41 @@ def _adds_risky_steps(item: Item) -> bool:
     return bool(METHODS[item.method].risky_steps) and item.method != RULES[item.rule].default_method
 
 
-def _read_in_context(name: str, rule: str | None, tags: frozenset[str]) -> Reading:
+def _read_in_context(reading: Reading, rule: str | None, tags: frozenset[str]) -> Meaning:
     """Reads a name together with the category and the tags: a "razor" among the appliances is an electric one."""
-    reading = read_name(name)
+    meaning, name = reading.meaning, reading.description.name
     for qualifier in CONDITIONS.qualifiers:
         if rule != qualifier.rule and not tags & qualifier.tags:
             continue
-        if own := tuple(item for item in reading.items if item.rule == qualifier.rule):
-            return reading._replace(items=own)
-        matches = (item for word in qualifier.words for item in find_exact_matches(f"{word} {extract_name(name)}"))
-        if reading.items and (item := next((item for item in matches if item.rule == qualifier.rule), None)):
-            return Reading((item,), is_certain=True, is_exact=True)
+        if own := tuple(item for item in meaning.items if item.rule == qualifier.rule):
+            return meaning._replace(items=own)
+        matches = (item for word in qualifier.words for item in find_exact_matches(f"{word} {name}"))
+        if meaning.items and (item := next((item for item in matches if item.rule == qualifier.rule), None)):
+            return Meaning((item,), is_certain=True, is_exact=True)
     is_empty = "내용물_비움" in tags and "내용물_남음" not in tags and not list_reported_dangers(tags)
-    if is_empty and rule in MATERIAL_RULES:
-        return _remove_contents(reading, rule)
-    return reading
+    return _remove_contents(meaning, rule) if is_empty and rule in MATERIAL_RULES else meaning
 
 
-def _remove_contents(reading: Reading, rule: str) -> Reading:
-    """Returns the reading of an empty container of the rule's material."""
+def _remove_contents(meaning: Meaning, rule: str | None) -> Meaning:
+    """Returns the meaning of an empty container of the rule's material."""
     emptied = CONDITIONS.emptied
     containers = {item: ITEMS[other] for item, other in emptied.instead.items() if ITEMS[other].rule == rule}
-    items = tuple(containers.get(item.id, item) for item in reading.items if item.id not in emptied.harmless)
-    dangers = tuple(item for item in reading.dangers if item.id not in emptied.harmless)
-    return reading._replace(items=items, dangers=dangers)
+    items = tuple(containers.get(item.id, item) for item in meaning.items if item.id not in emptied.harmless)
+    dangers = tuple(item for item in meaning.dangers if item.id not in emptied.harmless)
+    return meaning._replace(items=items, dangers=dangers)
 
 
-def _find_replacements(name: str, tags: Iterable[str]) -> dict[str, Item]:
-    """Maps each method whose steps the thing's damage makes unsafe to the item that replaces its items."""
-    conditions = reversed(find_conditions(normalize_text(name), tags))
-    return {method: ITEMS[item] for condition in conditions for method, item in condition.instead.items()}
+def _list_candidates(meaning: Meaning, rule: str | None, conditions: frozenset[str]) -> dict[Item, Item]:
+    """Maps what damage has made of the name's items to the intact items. Without any, it changes the rule's default."""
+    is_unknown = not meaning.is_certain and not any(item.rule == rule or item.all_warnings for item in meaning.items)
+    default = _describe_unknown_thing(rule)
+    if is_unknown and (damaged := change_item(default, conditions)) is not default:
+        return {damaged: default}
+    return {change_item(item, conditions): item for item in meaning.items}
 
 
-def _list_candidates(reading: Reading, rule: str | None, replacements: dict[str, Item]) -> list[Item]:
-    """Returns the name's items, or what damage has made of them. Without any, damage applies to the rule's default."""
-    is_unknown = not reading.is_certain and not any(item.rule == rule or item.all_warnings for item in reading.items)
-    if is_unknown and rule is not None and (damaged := replacements.get(RULES[rule].default_method)):
-        return [damaged]
-    return [replacements.get(item.method, item) for item in reading.items]
-
-
-def _collect_tags(name: str, tags: Iterable[str]) -> frozenset[str]:
-    """An item's own name implies no tag, because its advice already allows for what the name says."""
-    if any(name in item.name for item in read_name(name).items):
-        return frozenset(tags)
-    text = strip_purposes(normalize_text(name))
-    return frozenset((*tags, *(tag for tag, words in CONDITIONS.words.items() if words.search(text))))
-
-
-def _list_rules_of_materials(name: str) -> set[str]:
-    """Returns the rules that take the materials which the name states."""
-    text = normalize_text(name)
-    words = split_known(split_units(text), {split_units(word) for word in text.split()})
-    stated = (material for word, material in MATERIALS.items() if any(run[: len(word)] == word for run in words))
-    return {ITEMS[material.item].rule for material in stated}
+def _collect_tags(reading: Reading, tags: Sequence[str]) -> frozenset[str]:
+    return frozenset((*tags, *filter(None, (words.CONDITIONS[name].implies for name in reading.conditions))))
 
 
 def _is_excluded(item: Item, rule: str | None) -> bool:

@@ -30,7 +30,7 @@ from app.steps.running import StepFailed, StepOutcome, must_probe
 CLASSIFICATION_FORM = "waste_classification"
 ANSWER_FORM = "disposal_answer"
 
-_EARLY_ADVICE = {"name", "category", "emergency", "disposal_steps", "warnings", "notice"}
+_EARLY_ADVICE = {"name", "category", "emergency", "safety_steps", "disposal_steps", "warnings", "notice"}
 """The fields of the advice that clients see before the model has written its reply."""
 
 

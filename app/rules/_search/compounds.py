@@ -6,7 +6,7 @@ In both languages, the last noun (the head) names the thing. The words before it
 from itertools import product
 
 from app.rules._search import names
-from app.rules._search.text import Units, split_units
+from app.rules._search.text import Units, split_units, split_words
 from app.rules._search.vocabulary import VOCABULARY
 from app.rules.catalogue import ITEMS, Item
 
@@ -29,6 +29,7 @@ _PACKAGING = frozenset(f"재활용폐기물_{kind}" for kind in ("플라스틱�
 _LONGEST_NAME = 10
 """The maximum number of units of a name inside a query."""
 _DANGEROUS_CONTENTS = frozenset({"gas", "chemical", "medicine", "needle", "mercury", "asbestos", "cylinder"})
+GENERAL = "일반종량제폐기물"
 HAZARDOUS = "생활계유해폐기물"
 BATTERIES = "재활용폐기물_전지"
 APPLIANCES = "재활용폐기물_전기전자제품"
@@ -41,7 +42,7 @@ _ANY_MATERIAL = APPLIANCES_AND_FURNITURE | {"재활용폐기물_조명제품", "
 def guess_items_from_compound(text: str) -> list[Item]:
     """Returns the items that the head of normalized text suggests, and the dangerous items that the text mentions."""
     units = split_units(text)
-    words = {split_units(word) for word in text.split()}
+    words = split_words(text)
     if chemical := find_dosed_chemical(units, words):
         return [chemical]
     start, items = find_head(units, words)
@@ -78,6 +79,17 @@ def _split_beside_dose_form(units: Units, words: set[Units]) -> list[Units]:
         if units[: len(form)] == form:
             return [run for run in split_known(units, words, _DOSE_MODIFIERS) if units[-len(run) :] == run]
     return []
+
+
+def list_named_items(text: str) -> list[Item]:
+    """Returns the items that any part of normalized text names."""
+    return _look_up_items(split_known(split_units(text), split_words(text)))
+
+
+def list_material_rules(text: str) -> set[str]:
+    """Returns the rules that take the materials which normalized text states."""
+    runs = split_known(split_units(text), split_words(text))
+    return {ITEMS[it.item].rule for word, it in MATERIALS.items() if any(run[: len(word)] == word for run in runs)}
 
 
 def _look_up_items(runs: list[Units]) -> list[Item]:

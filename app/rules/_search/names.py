@@ -27,7 +27,7 @@ class Name(NamedTuple):
 
 def look_up_names(units: Units) -> list[Name]:
     """Returns the names that consist of these units, however they are spaced."""
-    return _names_by_key().get("".join(units), [])
+    return _get_index().by_key.get("".join(units), [])
 
 
 def find_exact_matches(text: str) -> list[Item]:
@@ -35,23 +35,29 @@ def find_exact_matches(text: str) -> list[Item]:
     return [name.item for name in sorted(look_up_names(split_units(text)), key=lambda name: name.text != text)]
 
 
+def find_literally(text: str) -> Item | None:
+    """Returns an item with this name or its regular plural. This is much faster than finding exact matches."""
+    key = text.replace(" ", "")
+    return _get_index().by_spelling.get(key) or _get_index().by_spelling.get(key.removesuffix("s"))
+
+
 def find_by_suffix(text: str) -> list[Item]:
     """Returns the kinds of a thing, such as the frying pan for "pan"."""
     units = split_units(text)
-    return [name.item for name in _names_by_last_unit().get(units[-1], ()) if name.units[-len(units) :] == units]
+    return [name.item for name in _get_index().by_last_unit.get(units[-1], ()) if name.units[-len(units) :] == units]
 
 
 def find_by_prefix(text: str) -> list[Item]:
     """Completes a name that is still being typed, or that is given by its initial consonants."""
     typed = text_to_keystrokes(text)
-    index = _initials_by_first_key() if all("ㄱ" <= key <= "ㅎ" for key in typed) else _keystrokes_by_first_key()
+    index = _get_index().initials if all("ㄱ" <= key <= "ㅎ" for key in typed) else _get_index().keystrokes
     return [item for keys, item in index.get(typed[:1], ()) if keys.startswith(typed)]
 
 
 def find_by_words(text: str) -> list[Item]:
     """Returns the items that have all these words in one name or description."""
     words = [_pad_with_spaces(split_units(word)) for word in text.split()]
-    candidates = _phrases_by_unit().get(split_units(text)[0], ())
+    candidates = _get_index().phrases.get(split_units(text)[0], ())
     return [item for phrase, item in candidates if all(word in phrase for word in words)]
 
 
@@ -60,7 +66,7 @@ def find_with_typo(text: str) -> list[Item]:
     typed = text_to_keystrokes(text)
     if len(typed) < _TYPO_MIN_KEYS:
         return []
-    same_start = _keystrokes_by_first_key().get(typed[0], ())
+    same_start = _get_index().keystrokes.get(typed[0], ())
     candidates = {keys: item for keys, item in reversed(same_start) if abs(len(keys) - len(typed)) <= 1}
     return [candidates[keys] for keys in get_close_matches(typed, candidates, cutoff=_TYPO_SIMILARITY)]
 
@@ -69,51 +75,32 @@ def _pad_with_spaces(units: Units) -> str:
     return f" {' '.join(units)} "
 
 
-@cache
-def _list_item_names() -> list[Name]:
-    """Returns all names. Own names come before aliases, and everyday items before others."""
-    names = [
-        Name(item, is_alias, text, split_units(text), written)
-        for item in ITEMS.values()
-        for is_alias, texts in ((False, item.name), (True, item.also))
-        for written, text in zip(texts, map(normalize_text, texts), strict=True)
-    ]
-    return sorted(names, key=lambda name: (name.is_alias, name.item.prior != "high"))
+class _Index:
+    """The lookup tables. Own names come before aliases, and everyday items first."""
+
+    def __init__(self) -> None:
+        names = [
+            Name(item, is_alias, text, split_units(text), written)
+            for item in ITEMS.values()
+            for is_alias, texts in ((False, item.name), (True, item.also))
+            for written, text in zip(texts, map(normalize_text, texts), strict=True)
+        ]
+        names.sort(key=lambda name: (name.is_alias, name.item.prior != "high"))
+        self.by_key = _group_by_key(("".join(name.units), name) for name in names)
+        self.by_spelling = {name.text.replace(" ", ""): name.item for name in reversed(names)}
+        guessable = [name for name in names if name.item.prior != "never"]
+        self.by_last_unit = _group_by_key((name.units[-1], name) for name in guessable)
+        self.keystrokes = _index_completions((text_to_keystrokes(name.text), name.item) for name in guessable)
+        korean = (name for name in guessable if not name.text.isascii())
+        self.initials = _index_completions((extract_initial_consonants(name.text), name.item) for name in korean)
+        phrases = [(name.units, name.item) for name in guessable]
+        phrases += [(split_units(normalize_text(text)), item) for item in ITEMS.values() for text in item.looks]
+        self.phrases = _group_by_key(
+            (unit, (_pad_with_spaces(units), item)) for units, item in phrases for unit in units
+        )
 
 
-def _list_guessable_names() -> list[Name]:
-    return [name for name in _list_item_names() if name.item.prior != "never"]
-
-
-@cache
-def _names_by_key() -> dict[str, list[Name]]:
-    return _group_by_key(("".join(name.units), name) for name in _list_item_names())
-
-
-@cache
-def _names_by_last_unit() -> dict[str, list[Name]]:
-    return _group_by_key((name.units[-1], name) for name in _list_guessable_names())
-
-
-@cache
-def _keystrokes_by_first_key() -> dict[str, list[tuple[str, Item]]]:
-    return _index_completions((text_to_keystrokes(name.text), name.item) for name in _list_guessable_names())
-
-
-@cache
-def _initials_by_first_key() -> dict[str, list[tuple[str, Item]]]:
-    return _index_completions(
-        (extract_initial_consonants(name.text), name.item)
-        for name in _list_guessable_names()
-        if not name.text.isascii()
-    )
-
-
-@cache
-def _phrases_by_unit() -> dict[str, list[tuple[str, Item]]]:
-    phrases = [(name.units, name.item) for name in _list_guessable_names()]
-    phrases += [(split_units(normalize_text(text)), item) for item in ITEMS.values() for text in item.looks]
-    return _group_by_key((unit, (_pad_with_spaces(units), item)) for units, item in phrases for unit in units)
+_get_index = cache(_Index)
 
 
 def _index_completions(entries: Iterable[tuple[str, Item]]) -> dict[str, list[tuple[str, Item]]]:

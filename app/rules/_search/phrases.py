@@ -4,51 +4,36 @@ A user chooses among the search's guesses, but nobody checks a model's name. So 
 from what it only suggests.
 """
 
-import tomllib
-import unicodedata
 from functools import lru_cache
-from pathlib import Path
 from re import Pattern
 from typing import NamedTuple
 
 from pydantic import BaseModel
 
-from app.rules import _search
+from app.rules import read_toml
 from app.rules._search import compounds, names
-from app.rules._search.conditions import find_conditions
-from app.rules._search.text import Units, normalize_text, split_units
+from app.rules._search.description import Description, describe
+from app.rules._search.text import Units, normalize_text, split_units, split_words
 from app.rules._search.vocabulary import VOCABULARY
 from app.rules.catalogue import ITEMS, Item, Language
 
 
 class _Phrases(BaseModel, extra="forbid"):
     ordinary: Pattern[str]
-    """Modifiers that never make a thing another thing, such as its colour, purpose or number."""
     connectors: Pattern[str]
-    """Separates the things that one name lists, or a thing from its contents. It sees the punctuation."""
     quantities: Pattern[str]
-    """Final words that leave the decision to the previous noun."""
     containers: Pattern[str]
-    """Final words for a container, which is as dangerous as its contents."""
     accessories: Pattern[str]
-    """Final words for things that lack the danger of the previous noun."""
     imitations: Pattern[str]
-    """Modifiers that remove a thing's danger, unless it is a battery."""
     lookalikes: Pattern[str]
-    """Harmless words that contain the name of a dangerous item."""
     generic: list[str]
-    """Names of items that also fit things of other categories."""
     ambiguous: list[str]
-    """Names of dangerous items that an unknown modifier or a container makes harmless, as in "rolling pin"."""
     any_contents: list[str]
-    """Names of containers that an unknown modifier can fill with something worse, as in "chlorine gas"."""
     families: dict[str, Pattern[str]]
-    """Maps a dangerous item to the forms of product names that suggest it. They do not see the container."""
     mentions: dict[str, Pattern[str]]
-    """Maps a dangerous item to the words that suggest it anywhere in a name."""
 
 
-PHRASES = _Phrases.model_validate(tomllib.loads(Path(__file__).with_suffix(".toml").read_text(encoding="utf-8")))
+PHRASES = _Phrases.model_validate(read_toml("_search/phrases.toml"))
 
 
 def _key(text: str) -> str:
@@ -59,13 +44,11 @@ _GENERIC = frozenset(map(_key, PHRASES.generic))
 _AMBIGUOUS = frozenset(map(_key, PHRASES.ambiguous))
 _ANY_CONTENTS = frozenset(map(_key, PHRASES.any_contents))
 _PAPER = "재활용폐기물_종이"
-_GENERAL = "일반종량제폐기물"
-_NAME_CHARACTERS = 60
 _SHORTEST_DISTINCT_NAME = 3
 """A Korean name with fewer syllables is often the end of an unrelated word."""
 
 
-class Reading(NamedTuple):
+class Meaning(NamedTuple):
     items: tuple[Item, ...] = ()
     """The items that the name may stand for, best first."""
     is_certain: bool = False
@@ -78,33 +61,30 @@ class Reading(NamedTuple):
     """Whether the name is precise enough for risky steps. "Wolf spray" is a spray, but of unknown contents."""
 
 
-@lru_cache(maxsize=1024)
-def read_name(name: str) -> Reading:
+def find_meaning(description: Description) -> Meaning:
     """Returns what a name in Korean or English says about a thing."""
-    # One character can expand to many, so the limit applies afterwards.
-    name = unicodedata.normalize("NFKC", name)[:_NAME_CHARACTERS]
-    text = normalize_text(name)
-    if reading := _read_whole_name(text):
-        return reading
-    reading = _read_phrase(_search.extract_name(name))
-    parts = PHRASES.connectors.sub("\n", PHRASES.lookalikes.sub("?", name.casefold())).splitlines()
-    others = [read_name(part) for part in parts if len(parts) > 1]
-    if find_conditions(text) and not any(item.all_warnings for item in reading.items):
+    text = description.text
+    if meaning := _read_whole_name(text):
+        return meaning
+    meaning = _read_phrase(description.name)
+    parts = PHRASES.connectors.sub("\n", PHRASES.lookalikes.sub("?", description.written.casefold())).splitlines()
+    others = [find_meaning(describe(part)) for part in parts if len(parts) > 1]
+    if description.conditions and not any(item.all_warnings for item in meaning.items):
         # The search drops the words for a condition, but some are part of a name: "broken crockery".
         others.append(_read_phrase(text))
     listed = [item for other in others for item in (*other.items, *other.dangers) if item.all_warnings]
-    reading = reading._replace(dangers=(*reading.dangers, *listed))
-    return reading if reading.is_certain or PHRASES.accessories.search(text) else _add_suggested_dangers(reading, name)
+    meaning = meaning._replace(dangers=(*meaning.dangers, *listed))
+    is_settled = meaning.is_certain or PHRASES.accessories.search(text)
+    return meaning if is_settled else _add_suggested_dangers(meaning, description)
 
 
-def choose_name(item: Item, query: str, language: Language) -> str:
+def choose_name(item: Item, query: Description, language: Language) -> str:
     """Returns the item's name, or else the alias with which the query ends, so that an answer does not rename a thing.
 
     A vague alias such as "bottle" is not used, because the item's name says which kind the advice assumes.
     """
     label = item.label(language)
-    query = unicodedata.normalize("NFKC", query)[:_NAME_CHARACTERS]
-    forms = map(split_units, (normalize_text(query), *_list_shorter_forms(_search.extract_name(query))))
+    forms = map(split_units, (query.text, *_list_shorter_forms(query.name)))
     endings = sorted((units[start:] for units in forms for start in range(len(units))), key=len, reverse=True)
     known = next(filter(None, map(names.look_up_names, endings)), [])
     if {name.item.id for name in known} != {item.id}:
@@ -116,15 +96,14 @@ def choose_name(item: Item, query: str, language: Language) -> str:
     return alias.written if alias.is_alias and is_in_language and not is_vague else label
 
 
-def _add_suggested_dangers(reading: Reading, name: str) -> Reading:
+def _add_suggested_dangers(meaning: Meaning, description: Description) -> Meaning:
     """Adds the dangers that single words suggest. A family is the weakest hint, so any other danger replaces it."""
-    phrase = _search.extract_name(name)
-    dangers = (*reading.dangers, *_find_mentions(normalize_text(name)), *_find_mentions(phrase))
-    is_explained = dangers or any(item.all_warnings or item.rule == compounds.APPLIANCES for item in reading.items)
-    return reading._replace(dangers=dangers if is_explained else tuple(_find_families(phrase)))
+    dangers = (*meaning.dangers, *_find_mentions(description.text), *_find_mentions(description.name))
+    is_explained = dangers or any(item.all_warnings or item.rule == compounds.APPLIANCES for item in meaning.items)
+    return meaning._replace(dangers=dangers if is_explained else tuple(_find_families(description.name)))
 
 
-def _read_whole_name(text: str) -> Reading | None:
+def _read_whole_name(text: str) -> Meaning | None:
     """Returns None unless the text is a name. The literal spelling counts: "tablets" is not the plural of "tablet"."""
     matches = names.look_up_names(split_units(text))
     if not matches:
@@ -133,16 +112,16 @@ def _read_whole_name(text: str) -> Reading | None:
     items = {match.item.id: match.item for match in spelled}
     is_generic = _key(text) in _GENERIC
     is_certain = not is_generic and _key(text) not in _AMBIGUOUS
-    return Reading(tuple(items.values()), is_certain, is_generic, is_exact=True)
+    return Meaning(tuple(items.values()), is_certain, is_generic, is_exact=True)
 
 
 @lru_cache(maxsize=1024)
-def _read_phrase(text: str) -> Reading:
+def _read_phrase(text: str) -> Meaning:
     forms = _list_shorter_forms(text)
     if whole := next(filter(None, map(_read_whole_name, forms)), None):
         return whole
-    readings = [_read_compound(_remove(PHRASES.lookalikes, form, "?")) for form in forms]
-    return next((reading for reading in readings if reading.items), readings[-1] if readings else Reading())
+    meanings = [_read_compound(_remove(PHRASES.lookalikes, form, "?")) for form in forms]
+    return next((meaning for meaning in meanings if meaning.items), meanings[-1] if meanings else Meaning())
 
 
 def _list_shorter_forms(text: str) -> list[str]:
@@ -158,40 +137,40 @@ def _list_shorter_forms(text: str) -> list[str]:
 
 
 @lru_cache(maxsize=1024)
-def _read_compound(text: str) -> Reading:
+def _read_compound(text: str) -> Meaning:
     head = _read_head(text)
     contents = _drop_ending(PHRASES.containers, text)
     if any(item.all_warnings for item in head.items) or contents in (text, "") or _key(contents) in _AMBIGUOUS:
         return head
     inside = _read_phrase(contents)
     if dangers := tuple(filter(compounds.is_dangerous_content, inside.items)):
-        return Reading(dangers, inside.is_certain, is_exact=inside.is_exact)
+        return Meaning(dangers, inside.is_certain, is_exact=inside.is_exact)
     return head._replace(dangers=(*head.dangers, *filter(compounds.is_dangerous_content, inside.dangers)))
 
 
-def _read_head(text: str) -> Reading:
+def _read_head(text: str) -> Meaning:
     """Reads a name by its last noun."""
     units = split_units(text)
-    words = {split_units(word) for word in text.split()}
+    words = split_words(text)
     if chemical := compounds.find_dosed_chemical(units, words):
-        return Reading((chemical,), is_certain=True)
+        return Meaning((chemical,), is_certain=True)
     start, items = compounds.find_head(units, words)
     if not items:
         if PHRASES.accessories.search(text) or PHRASES.imitations.search(text):
-            return Reading()
-        return Reading(dangers=_find_dangers_among_words(text) or _find_dangers_inside_words(units))
+            return Meaning()
+        return Meaning(dangers=_find_dangers_among_words(text) or _find_dangers_inside_words(units))
     modifiers, head = units[:start], units[start:]
     is_imitation = PHRASES.imitations.search(text) and not PHRASES.imitations.search("".join(head))
     if "".join(head) in _AMBIGUOUS or (is_imitation and items[0].rule != compounds.BATTERIES):
-        return Reading()
+        return Meaning()
     if hazards := compounds.find_items_with_hazard(items[0], compounds.split_known(modifiers, words)):
-        return Reading((hazards[0],), is_certain=True, is_exact=True)
+        return Meaning((hazards[0],), is_certain=True, is_exact=True)
     if any(item.all_warnings for item in items):
         return _read_dangerous_head(text, head, items)
     return _read_harmless_head(modifiers, head, words)
 
 
-def _read_dangerous_head(text: str, head: Units, items: list[Item]) -> Reading:
+def _read_dangerous_head(text: str, head: Units, items: list[Item]) -> Meaning:
     """Any modifier leaves the thing dangerous, but a modifier may name the greater danger: "pesticide spray"."""
     words = text.split()
     endings = (" ".join(words[index:]) for index in range(len(words)))
@@ -199,28 +178,28 @@ def _read_dangerous_head(text: str, head: Units, items: list[Item]) -> Reading:
     is_distinct = whole_words or len("".join(head)) >= _SHORTEST_DISTINCT_NAME
     named = _read_whole_name(whole_words or " ".join(head))
     if named is None or not is_distinct:
-        return Reading(dangers=tuple(item for item in items if item.all_warnings))
+        return Meaning(dangers=tuple(item for item in items if item.all_warnings))
     best = compounds.guess_items_from_compound(text)[0]
     if best.all_warnings and best not in items:
-        return Reading((best,), is_certain=True)
+        return Meaning((best,), is_certain=True)
     contents = names.look_up_names(split_units(text)[: -len(head)])
     has_known_contents = any(name.item.method == best.method for name in contents)
     return named._replace(is_exact=has_known_contents or "".join(head) not in _ANY_CONTENTS)
 
 
-def _read_harmless_head(modifiers: Units, head: Units, words: set[Units]) -> Reading:
+def _read_harmless_head(modifiers: Units, head: Units, words: set[Units]) -> Meaning:
     """An unknown modifier may make the thing another one, and so does a material that does not fit it."""
     named = _read_whole_name(" ".join(head))
     if named is None:
-        return Reading()
+        return Meaning()
     material = compounds.MATERIALS.get(modifiers)
     if others := compounds.find_items_of_material(named.items[0], head, compounds.split_known(modifiers, words)):
         # A material that is never recycled decides the bin, whatever the thing is.
-        return Reading((others[0],), is_certain=True) if material and others[0].rule == _GENERAL else Reading()
+        return Meaning((others[0],), is_certain=True) if material and others[0].rule == compounds.GENERAL else Meaning()
     if named.is_generic and (material is None or ITEMS[material.item].rule != named.items[0].rule):
-        return Reading()
+        return Meaning()
     is_exact = len(head) > 1 and "".join(head) not in _ANY_CONTENTS
-    return Reading(named.items, is_certain=material is not None, is_exact=is_exact)
+    return Meaning(named.items, is_certain=material is not None, is_exact=is_exact)
 
 
 def _find_dangers_among_words(text: str) -> tuple[Item, ...]:
@@ -266,7 +245,7 @@ def _drop_ending(pattern: Pattern[str], text: str) -> str:
     if ending is None:
         return text
     units = split_units(text)
-    start, _ = compounds.find_head(units, {split_units(word) for word in text.split()})
+    start, _ = compounds.find_head(units, split_words(text))
     return text if len(units) - start > len(split_units(ending[0])) else text[: ending.start()].strip()
 
 

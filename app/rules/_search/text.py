@@ -39,6 +39,11 @@ def split_units(text: str) -> Units:
     return tuple(_stem_english_word(unit) if unit.isascii() else unit for unit in _UNIT.findall(respelled))
 
 
+def split_words(text: str) -> set[Units]:
+    """Returns the units of each word of normalized text."""
+    return {split_units(word) for word in text.split()}
+
+
 def text_to_keystrokes(text: str) -> str:
     """Returns the keys that type normalized text, without spaces. 형고 and 형ㄱ thus become prefixes of 형광등."""
     return unicodedata.normalize("NFD", text).translate(_KEYS_OF_JAMO).replace(" ", "")

@@ -4,9 +4,9 @@ import pytest
 
 from app.rules import RECYCLABLE
 from app.rules._conditions import SPECIAL_RULES
-from app.rules._search import find_matching_items
-from app.rules.advice import advice_for_match, advice_for_scan, search_items
-from app.rules.catalogue import ITEMS, METHODS, WARNINGS
+from app.rules._search import Match, find_matching_items, read_name
+from app.rules.advice import advice_for_item, advice_for_match, advice_for_scan, search_items
+from app.rules.catalogue import ITEMS, WARNINGS
 from app.rules.identification import decide_rule, list_insufficiencies
 
 CLOTHES = "재활용폐기물_의류및원단"
@@ -14,9 +14,15 @@ PAPER = "재활용폐기물_종이"
 PET = "재활용폐기물_무색페트병"
 PLASTICS = "재활용폐기물_플라스틱류"
 GENERAL = "일반종량제폐기물"
+METAL = "재활용폐기물_금속류"
+APPLIANCES = "재활용폐기물_전기전자제품"
+BATTERIES = "재활용폐기물_전지"
 BATTERY_WARNING = WARNINGS["battery"].text.ko
 ONE_ITEM_PER_METHOD = list({item.method: item for item in reversed(ITEMS.values()) if item.prior != "never"}.values())
-MEANT_TO_BURN = {"candle", "cooled", "charcoal", "ash", "flammable"}
+
+
+def find_matches(query: str) -> list[Match]:
+    return find_matching_items(read_name(query))
 
 
 def open_best_match(query):
@@ -52,13 +58,78 @@ def test_any_item_that_runs_on_batteries_gets_their_warning(pattern):
 @pytest.mark.parametrize(
     "pattern", ["{} on fire", "불난 {}", "{}에서 연기가 나요", "{} smells of gas", "가스 냄새 나는 {}"]
 )
-def test_fire_or_gas_is_an_emergency_for_any_item(pattern):
-    for item in (item for item in ONE_ITEM_PER_METHOD if item.method not in MEANT_TO_BURN):
+def test_fire_or_gas_gives_any_item_a_notice_and_then_its_disposal(pattern):
+    for item in ONE_ITEM_PER_METHOD:
         name = describe(pattern, item)
-        match = search_items(name)[0]
-        assert (match.emergency, match.case.replaces_steps, open_best_match(name).emergency) == (True,) * 3, name
-        advice, may_earn = scan(item.rule, name)
-        assert (advice.emergency, may_earn) == (True, False), name
+        for advice in (open_best_match(name), scan(item.rule, name)[0]):
+            first = advice.disposal_steps if advice.emergency else advice.warnings
+            assert first[0].startswith("지금"), name
+            assert "119" in first[0], name
+            assert advice.safety_steps == first[: advice.emergency], name
+            assert advice.disposal_steps[advice.emergency :], name
+            assert "119" not in advice.category, name
+
+
+@pytest.mark.parametrize(
+    ("rule", "name", "like"),
+    [
+        (APPLIANCES, "my toaster shot sparks", "toaster"),
+        (APPLIANCES, "blender smoked last week", "blender"),
+        (APPLIANCES, "laptop smells like burning plastic", "swollen laptop"),
+        (APPLIANCES, "노트북에서연기나요", "swollen laptop"),
+        (APPLIANCES, "세탁기에서 탄내가 심해요", "세탁기"),
+        (BATTERIES, "battery sparks", "swollen battery"),
+        (BATTERIES, "exploding battery", "swollen battery"),
+        (BATTERIES, "배터리가 불에 타는 것 같아요", "swollen battery"),
+        (METAL, "spray can hissing", "안 쓴 부탄가스"),
+        (METAL, "가스 새는 캔", "안 쓴 부탄가스"),
+        ("대형폐기물", "지금 타고 있는 전기자전거", "전기자전거"),
+    ],
+)
+def test_notice_is_an_emergency_for_a_battery_gas_or_a_plug(rule, name, like):
+    advice, may_earn = scan(rule, name)
+    assert (search_items(name)[0].emergency, advice.emergency, may_earn) == (True, True, False)
+    assert open_best_match(name).disposal_steps[1:] == open_best_match(like).disposal_steps
+
+
+@pytest.mark.parametrize(("name", "item"), [("집에 불이 났어요", "item-on-fire"), ("I smell gas", "item-leaking-gas")])
+@pytest.mark.parametrize("rule", [GENERAL, None])
+def test_notice_is_an_emergency_for_an_unknown_thing(rule, name, item):
+    assert search_items(name)[0].item == item
+    assert advice_for_scan(rule, name).safety_steps == advice_for_item(item).safety_steps != []
+
+
+@pytest.mark.parametrize(
+    ("rule", "name", "plain", "condition"),
+    [
+        (PAPER, "Catching Fire book", "book", "지금 불이"),
+        (CLOTHES, "불꽃 티셔츠", "티셔츠", "지금 불이"),
+        (PAPER, "musical greeting card", "greeting card", "배터리나"),
+        (PLASTICS, "스마트 쓰레기통", "쓰레기통", "배터리나"),
+    ],
+)
+def test_wrong_guess_costs_one_warning(rule, name, plain, condition):
+    usual = open_best_match(plain)
+    scanned, may_earn = scan(rule, name)
+    assert may_earn
+    for advice in (open_best_match(name), scanned):
+        assert (advice.emergency, advice.category, advice.disposal_steps) == (
+            False,
+            usual.category,
+            usual.disposal_steps,
+        )
+        assert [warning.startswith(condition) for warning in advice.warnings] == [True]
+
+
+def test_can_with_a_notice_is_not_crushed():
+    assert "Crush" not in " ".join(advice_for_scan(METAL, "smoking drink can", language="en").disposal_steps)
+
+
+@pytest.mark.parametrize(("rule", "thing"), [(PLASTICS, "장난감"), (CLOTHES, "신발"), (CLOTHES, "가방")])
+@pytest.mark.parametrize("damage", ["새는", "팽창한", "터진", "과열된", "찌그러진"])
+def test_scan_warns_of_a_damaged_battery_in_any_thing(rule, thing, damage):
+    advice, may_earn = scan(rule, f"배터리가 {damage} {thing}")
+    assert (BATTERY_WARNING in advice.warnings, may_earn) == (True, False)
 
 
 @pytest.mark.parametrize("name", ["수은 전지가 든 물건", "동전 전지가 든 시계", "단추형 배터리 들어가는 체중계"])
@@ -91,10 +162,6 @@ def test_condition_does_not_hide_a_name_that_starts_like_a_question():
     assert search_items("더러운 재활용되지 않는 재질의 제품")[0].item == "unrecyclable-object"
 
 
-def test_every_method_that_calls_119_is_an_emergency():
-    assert [method.id for method in METHODS.values() if method.is_emergency != ("119" in method.category.en)] == []
-
-
 @pytest.mark.parametrize(
     ("rule", "name"),
     [
@@ -105,7 +172,7 @@ def test_every_method_that_calls_119_is_an_emergency():
         (CLOTHES, "LED 조명 운동화"),
         (GENERAL, "LED candle"),
         (GENERAL, "candle (flameless)"),
-        (PAPER, "멜로디 카드"),
+        (PAPER, "노래 나오는 카드"),
         (PAPER, "singing birthday card"),
         (PAPER, "소리 나는 책"),
         (PAPER, "LED gift bag"),
@@ -141,7 +208,7 @@ def test_feature_that_needs_a_battery_decides(rule, name):
         ("발열이 심한 깔창", "발열이 심한 노트북"),
         ("leaking LED candle", "건전지 누액"),
         ("가스 냄새 나는 가스통", "가스 새는 부탄가스"),
-        ("leaking oxygen tank", "가스 새는 부탄가스"),
+        ("leaking oxygen tank", "oxygen tank smells of gas"),
         ("가스 남은 캔", "안 쓴 부탄가스"),
         ("약 든 봉지", "알약"),
         ("battery powered bicycle", "electric bicycle"),
@@ -158,30 +225,31 @@ def test_same_danger_gets_the_same_steps(query, like):
         ("battery powered pesticide", "pesticide", {"battery", "chemical"}),
         ("충전식 캠핑용 가스통", "camping-gas-cartridge", {"battery", "gas"}),
         ("LED 크리스마스 트리", "artificial-christmas-tree", {"battery"}),
-        ("불붙은 부탄가스", "item-on-fire", {"smoke", "gas"}),
+        ("불붙은 부탄가스", "butane-canister", {"gas"}),
         ("gas heater green", "gas-heater", {"gas"}),
         ("kerosene heater amber", "kerosene-heater", {"fire"}),
         ("trophy remote controlled", "item-with-battery", {"battery"}),
         ("radioactive doll", "radon-product", {"radon"}),
-        ("방사능 전자 장난감", "item-with-battery", {"battery", "radon"}),
+        ("방사능 전자 장난감", "electronic-toy", {"battery", "radon"}),
         ("수은 시계", "wall-clock", {"mercury"}),
         ("crushed button cell", "swollen-battery", {"battery", "button-cell"}),
     ],
 )
 def test_danger_does_not_hide_the_items_own(query, item, warnings):
-    match = find_matching_items(query)[0]
-    assert (match.item.id, set(match.list_warnings())) == (item, warnings)
+    match = find_matches(query)[0]
+    assert (match.advice.item.id, set(match.advice.warnings)) == (item, warnings)
 
 
 @pytest.mark.parametrize(
     "query",
     [
         *("소리 나는 의자", "마이멜로디 인형", "LED TV", "LED bulb box", "singing bowl", "solar system poster"),
-        *("전기 테이프", "스마트폰 케이스", "smoking jacket", "burning candle", "연기 나는 모기향", "이불 남은 거"),
+        *("전기 테이프", "스마트폰 케이스", "smoking jacket", "burning candle", "연기 안 나는 모기향", "이불 남은 거"),
         *("돈가스 냄새 나는 용기", "가스 누출 경보기", "냄새 나는 운동화", "leaking pen", "물 새는 가습기"),
         *("전기 자전거 헬멧", "전동 칫솔 헤드", "digital camera strap", "smart watch strap"),
         *("물에 빠진 인형", "puffy jacket", "뜨거운 냄비", "녹은 아이스크림", "rusty radio", "치약 남은 거"),
-        *("라돈 측정기", "radon detector"),
+        *("라돈 측정기", "radon detector", "smoke detector", "red fire alarm", "smoked ham", "not swollen radio"),
+        *("숯불 집게", "분유 타는 포트", "연기력 책", "leak-proof lunch box", "과열 방지 멀티탭"),
     ],
 )
 def test_harmless_name_with_a_dangerous_word_raises_no_alarm(query):
@@ -190,20 +258,20 @@ def test_harmless_name_with_a_dangerous_word_raises_no_alarm(query):
 
 def test_no_name_of_an_item_is_overridden():
     names = [name for item in ITEMS.values() for name in (*item.name, *item.also)]
-    assert [name for name in names if not find_matching_items(name)[0].exact] == []
+    assert [name for name in names if not find_matches(name)[0].exact] == []
 
 
 @pytest.mark.parametrize("query", ["물건", "불", "item", "burn", "ㅂㅇㄴ"])
 def test_part_of_a_name_does_not_suggest_an_item_that_stands_for_a_danger(query):
-    assert [match.item.id for match in find_matching_items(query) if match.item.prior == "never"] == []
+    assert [match.advice.item.id for match in find_matches(query) if match.advice.item.prior == "never"] == []
 
 
 @pytest.mark.parametrize("description", ["다 쓴", "깨진", "안 쓴", "부푼"])
 @pytest.mark.parametrize("pattern", ["{name} {description} 거", "{name} {description}것은 어떻게 버려요"])
 def test_description_may_follow_the_name(pattern, description):
     for name in (item.name.ko for item in ONE_ITEM_PER_METHOD):
-        usual = find_matching_items(f"{description} {name}")[:1]
-        assert find_matching_items(pattern.format(name=name, description=description))[:1] == usual, name
+        usual = find_matches(f"{description} {name}")[:1]
+        assert find_matches(pattern.format(name=name, description=description))[:1] == usual, name
 
 
 @pytest.mark.parametrize(

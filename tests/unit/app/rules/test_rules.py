@@ -7,6 +7,7 @@ import pytest
 from app import rules
 from app.rules import MAJOR_CATEGORIES, RECYCLABLE_MIDDLE_CATEGORIES, SITUATION_TAGS, catalogue
 from app.rules._conditions import CONDITIONS
+from app.rules._search.effects import EFFECTS
 from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, SOURCES, WARNINGS, Text
 
 HANGUL = re.compile("[가-힣]")
@@ -39,7 +40,7 @@ def test_catalogue_has_no_dangling_or_unused_references():
     defaults = {rule.default_method for rule in RULES.values()}
     replacements = {entry.method for entry in (*CASES.values(), *CONDITIONS.insufficiencies) if entry.method}
     assert {item.method for item in ITEMS.values()} | defaults | replacements == set(METHODS)
-    assert {case for user in users for case in user.cases} == set(CASES)
+    assert {case for user in users for case in user.cases} | set(EFFECTS.notices) == set(CASES)
     assert {warning for user in users for warning in user.warnings} == set(WARNINGS)
     assert {source for rule in RULES.values() for source in rule.sources} == set(SOURCES)
 
@@ -51,7 +52,7 @@ def test_rule_default_method_and_exclusions_are_consistent(rule):
 
 
 def test_label_agrees_with_the_bin_in_the_steps():
-    bins = {"used-oil bin": "used-oil", "as bulky waste": "bulky", "in any bin": "not for any bin", "call 119": "119"}
+    bins = {"used-oil bin": "used-oil", "as bulky waste": "bulky", "in any bin": "not for any bin"}
     for method in METHODS.values():
         last_step = (method.hand_in or RULES[method.rule].hand_in)[0].en.casefold()
         assert [label for text, label in bins.items() if text in last_step and label not in method.category.en] == []

@@ -4,16 +4,20 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from app.rules._search import find_matching_items, names
+from app.rules._search import Match, find_matching_items, names, read_name
 from app.rules._search.text import normalize_text
 from app.rules._search.vocabulary import VOCABULARY
 from app.rules.advice import advice_for_item, advice_for_match, search_items
 from app.rules.catalogue import CASES, ITEMS, METHODS, RULES
 
 
+def find_matches(query: str) -> list[Match]:
+    return find_matching_items(read_name(query))
+
+
 def best(query):
-    match = find_matching_items(query)[0]
-    return match.item.id, match.exact
+    match = find_matches(query)[0]
+    return match.advice.item.id, match.exact
 
 
 @pytest.mark.parametrize(
@@ -71,7 +75,7 @@ def test_dangerous_item_comes_first_with_a_warning(query, item):
 def test_container_of_a_hazardous_chemical_keeps_the_warning(container):
     chemicals = [item for item in ITEMS.values() if item.method in ("hazardous", "paint", "car-fluid", "insecticide")]
     queries = [name + container for item in chemicals for name in (*item.name, *item.also)]
-    unwarned = {query for query in queries if not find_matching_items(query)[0].item.all_warnings}
+    unwarned = {query for query in queries if not find_matches(query)[0].advice.item.all_warnings}
     assert unwarned - {"oil bottle"} == set()
 
 
@@ -96,9 +100,9 @@ def test_condition_selects_its_case(query, case):
         ("부푼 휴대폰", "fireproof", "reset"),
         ("swollen remote", "fireproof", "Take out"),
         ("toy with swollen battery", "fireproof", "small appliances"),
-        ("smoking power bank", "Call 119", "gloves"),
+        ("smoking power bank", "fireproof", "battery bin"),
         ("안 쓴 부탄가스", "Do not release", "nozzle"),
-        ("leaking gas heater", "go outside", "bulky"),
+        ("leaking butane canister", "Do not release", "nozzle"),
         ("broken thermometer", "vacuum cleaner", "pad it"),
         ("leftover bleach", "Seal it", "rinse"),
         ("약이 든 약통", "medicine bin", "plastics bin"),
@@ -202,9 +206,63 @@ def test_unknown_name_gives_a_marked_guess(query, item):
     assert best(query) == (item, False)
 
 
-@pytest.mark.parametrize("query", ["피자 세이버", "banana saver", "과학자"])
+@pytest.mark.parametrize("query", ["과학자", "과학자 세이버", "smart watch strap"])
 def test_fragment_of_an_unknown_name_finds_nothing(query):
-    assert find_matching_items(query) == []
+    assert find_matches(query) == []
+
+
+@pytest.mark.parametrize(
+    ("query", "item"),
+    [
+        ("에어팟 프로 2세대", "wireless-earbuds"),
+        ("우산이 망가져서요", "umbrella"),
+        ("mattress queen size", "mattress"),
+        ("iPhone 13 Pro Max 128GB Blue", "mobile-phone"),
+    ],
+)
+def test_name_without_its_last_words_gives_a_marked_guess(query, item):
+    assert best(query) == (item, False)
+
+
+DETAILS = [
+    "28cm",
+    "1.5 L",
+    "10 x 15 cm",
+    "3개입",
+    "(약 40 g)",
+    "[2P]",
+    "(set of 4)",
+    "XL",
+    "화이트",
+    "black",
+    "오렌지",
+    "두 개",
+]
+
+
+@settings(derandomize=True, deadline=None, max_examples=300)
+@given(
+    st.sampled_from([name for item in ITEMS.values() if item.method != "pet-bottle" for name in item.name]),
+    st.lists(st.sampled_from(DETAILS), min_size=1, max_size=3, unique=True),
+)
+def test_size_count_color_or_bracket_does_not_change_the_item(name, details):
+    assert best(" ".join((name, *details)))[0] == best(name)[0]
+
+
+@pytest.mark.parametrize(
+    ("query", "item"),
+    [
+        ("9V 건전지 2개", "nine-volt-battery"),
+        ("생수병 2L 파란색", "colored-pet-bottle"),
+        ("화이트 2개", "correction-tape"),
+        ("black foam tray 10 pcs", "colored-foam-tray"),
+        ("오렌지 3개", "citrus-fruit"),
+        ("약 30개", "pills"),
+        ("정체불명 500mg", "pills"),
+    ],
+)
+def test_size_or_color_counts_where_the_item_depends_on_it(query, item):
+    assert best(query)[0] == item
 
 
 @pytest.mark.parametrize(
@@ -217,7 +275,7 @@ def test_fragment_of_an_unknown_name_finds_nothing(query):
 )
 def test_korean_name_is_found_while_it_is_composed(item, states):
     assert [
-        state for state in states.split() if item not in [match.item.id for match in find_matching_items(state)[:20]]
+        state for state in states.split() if item not in [match.advice.item.id for match in find_matches(state)[:20]]
     ] == []
 
 
@@ -234,21 +292,37 @@ def test_vocabulary_refers_to_existing_entries():
     for hazard in VOCABULARY.hazards:
         assert set().union(*hazard.instead.values()) <= {*ITEMS, *METHODS}
     assert set(VOCABULARY.doses.uses) <= set(ITEMS)
-    for condition in (*VOCABULARY.features, *VOCABULARY.conditions):
-        if danger := condition.danger:
-            assert ITEMS[danger.item].all_warnings
-            assert danger.only | danger.never | danger.keeps <= {*ITEMS, *METHODS, *RULES}
-        assert set(condition.cases) <= set(CASES)
-        assert set(condition.instead) <= set(METHODS)
-        assert set(condition.instead.values()) <= set(ITEMS)
 
 
-FRAGMENTS = ["깨진", "폐", "류", "껍질", "약", "병", "유리", "ㄳ", " of ", "old", "can", "s", "(", ")", " - ", " "]
+FRAGMENTS = [
+    "깨진",
+    "불",
+    "연기",
+    "fire",
+    "2개",
+    "[",
+    "led",
+    "폐",
+    "류",
+    "껍질",
+    "약",
+    "병",
+    "유리",
+    "ㄳ",
+    " of ",
+    "old",
+    "can",
+    "s",
+    "(",
+    ")",
+    " - ",
+    " ",
+]
 
 
 @settings(derandomize=True, deadline=None, max_examples=200)
 @given(st.lists(st.sampled_from(FRAGMENTS) | st.text(max_size=3), max_size=6).map("".join))
 def test_any_query_lists_distinct_items_with_exact_matches_first(query):
-    matches = find_matching_items(query)
-    assert len({match.item.id for match in matches}) == len(matches)
+    matches = find_matches(query)
+    assert len({match.advice.item.id for match in matches}) == len(matches)
     assert matches == sorted(matches, key=lambda match: not match.exact)

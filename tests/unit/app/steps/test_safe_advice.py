@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 from app import rules
 from app.domain.rewards import RewardRequest
 from app.rules._conditions import CONDITIONS
-from app.rules._search.phrases import PHRASES, read_name
-from app.rules._search.vocabulary import VOCABULARY
+from app.rules._search import read_name
+from app.rules._search.phrases import PHRASES
 from app.rules.advice import Guess, advice_for_item, advice_for_scan
 from app.rules.catalogue import CASES, ITEMS, LANGUAGES, METHODS, RULES, WARNINGS
 from app.rules.identification import decide_rule, list_insufficiencies
@@ -298,6 +298,15 @@ def test_dangerous_condition_replaces_the_steps_and_prevents_the_reward(rule, na
     assert not scan.reward.may_earn
 
 
+def test_safety_steps_come_first_in_the_early_and_the_final_advice():
+    scan = Scan(APPLIANCES, "smoking toaster", language="en")
+    notice, *steps = scan.result["disposal_steps"]
+    assert notice.startswith("If it is burning or smoking now, ")
+    assert steps == advice_for_item("toaster", "en").disposal_steps
+    assert (scan.partial_result["emergency"], scan.partial_result["safety_steps"]) == (True, [notice])
+    assert scan.partial_result.items() <= scan.result.items()
+
+
 def test_leaking_cell_gets_other_steps_but_still_goes_in_its_bin():
     scan = Scan(BATTERIES, "누액 건전지", language="en")
     assert scan.result["disposal_steps"][0].startswith("Wear gloves")
@@ -405,18 +414,37 @@ def test_answer_prompt_of_an_unknown_thing_fits_a_small_context(language):
 
 
 def test_tables_refer_to_existing_entries():
-    entries = (*CONDITIONS.qualifiers, *CONDITIONS.insufficiencies, *VOCABULARY.features, *VOCABULARY.conditions)
-    assert {*CONDITIONS.words, *(tag for entry in entries for tag in entry.tags)} <= set(rules.SITUATION_TAGS)
+    entries = (*CONDITIONS.qualifiers, *CONDITIONS.insufficiencies)
+    assert {tag for entry in entries for tag in entry.tags} <= set(rules.SITUATION_TAGS)
     groups = [CONDITIONS.variants, CONDITIONS.mistakes, *CONDITIONS.mistakes.values()]
     groups += [entry.also_under for entry in CONDITIONS.insufficiencies]
     assert {entry.rule for entry in CONDITIONS.qualifiers}.union(*groups) <= set(RULES)
     assert set(CONDITIONS.variants.values()) <= set(CASES)
     emptied = (*CONDITIONS.emptied.harmless, *CONDITIONS.emptied.instead, *CONDITIONS.emptied.instead.values())
     assert all(ITEMS[item].all_warnings for item in (*PHRASES.mentions, *PHRASES.families, *emptied))
-    assert [name for name in PHRASES.generic if not read_name(name).is_generic] == []
+    assert [name for name in PHRASES.generic if not read_name(name).meaning.is_generic] == []
 
 
-FRAGMENTS = ["깨진", "약", "병", "칼", "용", "과 ", "유리", "라이터", " of ", "toy", "can", "2개", "(", ",", "\n", " "]
+FRAGMENTS = [
+    "깨진",
+    "불난 ",
+    "smart ",
+    "약",
+    "병",
+    "칼",
+    "용",
+    "과 ",
+    "유리",
+    "라이터",
+    " of ",
+    "toy",
+    "can",
+    "2개",
+    "(",
+    ",",
+    "\n",
+    " ",
+]
 
 
 @settings(derandomize=True, deadline=None, max_examples=200)
@@ -428,4 +456,5 @@ FRAGMENTS = ["깨진", "약", "병", "칼", "용", "과 ", "유리", "라이터"
 def test_any_name_gives_a_rule_that_later_steps_confirm(rule, name, tags):
     decided = decide_rule(rule, name, tags)
     assert decide_rule(decided, name, tags) == decided
-    assert bool(advice_for_scan(decided, name, tags=tags).disposal_steps) == (decided is not None)
+    advice = advice_for_scan(decided, name, tags=tags)
+    assert (advice.disposal_steps != advice.safety_steps) == (decided is not None)

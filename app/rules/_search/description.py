@@ -1,0 +1,79 @@
+"""Separates the name of a thing from the words around it: its conditions, its size, and a question about it."""
+
+import re
+import unicodedata
+from functools import lru_cache
+from typing import NamedTuple
+
+from app.rules._search import compounds, names
+from app.rules._search.text import normalize_text, split_units
+from app.rules._search.vocabulary import VOCABULARY
+from app.rules._search.words import CONDITIONS, find_words, is_part_of_name
+
+_CHARACTERS = 100
+_LONGEST_DESCRIPTION = 5
+"""The maximum number of words that can follow a name."""
+_APPROXIMATELY = re.compile(r"([(\[])약 ?(\d)")
+_QUALIFIER = re.compile(r"[(\[](.*?)(?:[)\]]|$)| [-|] (.*)")
+_PREPOSITION = re.compile(r"^(.+?) (?:made of|of|for|from|with|without|in|when|while|after) (.+)$")
+
+
+class Description(NamedTuple):
+    written: str
+    text: str
+    """The normalized form."""
+    name: str
+    """The words that identify the thing, with the head last: "can of paint" and "can (paint)" give "paint can"."""
+    conditions: frozenset[str]
+    """The lists of words.toml that the description has a word of."""
+
+
+@lru_cache(maxsize=1024)
+def describe(written: str) -> Description:
+    # One character can expand to many, so the limit applies afterwards.
+    written = _APPROXIMATELY.sub(r"\1\2", unicodedata.normalize("NFKC", written)[:_CHARACTERS])
+    text = normalize_text(written)
+    qualifiers, qualifier_words = _split(" ".join(map("".join, _QUALIFIER.findall(written))))
+    name, words = _split(_QUALIFIER.sub(" ", written))
+    features = [word for word, condition in words if CONDITIONS[condition].role == "feature"]
+    name = _move_description_first(_PREPOSITION.sub(r"\2 \1", name), features)
+    # An item's own name reports nothing, because its advice already allows for what the name says. Nor does a
+    # first syllable, because it is usually still being typed.
+    reported = qualifier_words + words
+    if reported and (len(text) == 1 or names.find_exact_matches(text)):
+        reported = []
+    return Description(written, text, f"{qualifiers} {name}".strip(), frozenset(condition for _, condition in reported))
+
+
+def _split(written: str) -> tuple[str, list[tuple[str, str]]]:
+    """Returns the words that help to identify the thing, and each word for a condition with that condition."""
+    text = normalize_text(written)
+    if not text:
+        return "", []
+    words = find_words(text)
+    spans = [(word.start, word.ending) for word in words if CONDITIONS[word.condition].role == "state"]
+    spans += [found.span() for found in VOCABULARY.measures.finditer(text) if not is_part_of_name(text, *found.span())]
+    removed = {index for span in spans for index in range(*span)}
+    # A leading space would make the name's first word look like a question that follows a name.
+    name = "".join(" " if index in removed else character for index, character in enumerate(text)).lstrip()
+    for pattern in VOCABULARY.noise:
+        name = pattern.sub(" ", name)
+    return " ".join(name.split()), [(text[word.start : word.ending], word.condition) for word in words]
+
+
+def _move_description_first(name: str, features: list[str]) -> str:
+    """Turns 컵 유리로 된 거 (a cup, one made of glass) and "candle LED" into the usual word order."""
+    described = VOCABULARY.pronouns.sub("", name).strip()
+    has_pronoun = described != name
+    words = described.split()
+    before_feature = [name.removesuffix(feature).count(" ") for feature in features if name.endswith(feature)]
+    longest_name = len(words) if has_pronoun else min(before_feature, default=0)
+    for length in range(longest_name, 0, -1)[:_LONGEST_DESCRIPTION]:
+        thing = " ".join(words[:length])
+        for form in (thing, VOCABULARY.affixes.sub("", thing)):
+            _, heads = compounds.find_head(split_units(form), {split_units(words[length - 1])})
+            if heads:
+                # An "aquarium LED" is a lamp.
+                is_part = heads[0].rule in compounds.APPLIANCES_AND_FURNITURE and split_units(words[-1]) == ("led",)
+                return name if is_part and not has_pronoun else " ".join((*words[length:], form))
+    return described

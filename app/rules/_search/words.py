@@ -1,0 +1,146 @@
+"""Finds the words of words.toml in normalized text."""
+
+import re
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from pydantic import BaseModel
+
+from app.rules import read_toml
+from app.rules._search import compounds, names
+from app.rules._search.effects import EFFECTS, Condition
+from app.rules._search.text import split_units
+from app.rules._search.vocabulary import VOCABULARY
+from app.rules.catalogue import Item
+from app.runtime.caching import cache
+
+_LONGEST_NAME = 30
+"""The maximum number of characters of an item's name on either side of a word."""
+_NAME_END = re.compile(r"\b|(?<=[가-힣]{2})|(?<=[a-z])(?=[가-힣])")
+"""A Korean name may end inside a word, but a single syllable is usually a coincidence."""
+
+
+class _Words(BaseModel, extra="forbid"):
+    fillers: list[str]
+    negations_before: frozenset[str]
+    negations_after: tuple[str, ...]
+    packaging: tuple[str, ...]
+    reporting_names: frozenset[str]
+    harmless_phrases: tuple[str, ...]
+    colored_parts: tuple[str, ...]
+    words: dict[str, tuple[str, ...]]
+    synonyms: dict[str, list[str]]
+
+
+WORDS = _Words.model_validate(read_toml("_search/words.toml"))
+CONDITIONS = {name: EFFECTS.conditions.get(name, Condition()) for name in WORDS.words}
+_ENGLISH_GAP = f" (?:(?:{'|'.join(filter(str.isascii, WORDS.fillers))}) )?"
+_KOREAN_GAP = f"(?:[이가은는을를도에로]|에서|으로)?(?: ?(?:{'|'.join(WORDS.fillers)}))? ?"
+
+
+class Word(NamedTuple):
+    start: int
+    end: int
+    """The end of the entry that has matched."""
+    ending: int
+    """The end of the Korean particle or ending that follows it."""
+    condition: str
+
+    def covers(self, other: "Word") -> bool:
+        return self.start <= other.start and other.end <= self.end and self[:2] != other[:2]
+
+
+def find_words(text: str) -> list[Word]:
+    """Returns the words that report a condition of the thing."""
+    found = [word for condition in CONDITIONS for word in _find_entries(condition, text)]
+    harmless = list(_find_entries("harmless_phrases", text)) if found else []
+    harmless = [phrase for phrase in harmless if not any(word.covers(phrase) for word in found)]
+    found = [word for word in found if not any(it.start < word.end and word.start < it.end for it in harmless)]
+    found = [word for word in found if not _is_cancelled(word, text)]
+    return [word for word in found if not any(other.covers(word) for other in found)]
+
+
+def is_part_of_name(text: str, start: int, end: int) -> bool:
+    """Returns whether the end of this range lies in a longer name of an item, as "9V" does in "9V battery"."""
+    return any(_find_enclosing_names(text, start, end))
+
+
+def _find_entries(name: str, text: str) -> Iterator[Word]:
+    """Yields the entries of the list with this name."""
+    english, stems, whole_words = _compile(name)
+    yield from (Word(*found.span(), found.end(), name) for found in english.finditer(text))
+    for pattern in () if text.isascii() else (stems, whole_words):
+        for found in pattern.finditer(text):
+            if _starts_word(text, found.start()) and (ending := _find_ending(found, is_stem=pattern is stems)):
+                yield Word(*found.span(), ending, name)
+
+
+@cache
+def _compile(name: str) -> tuple[re.Pattern[str], ...]:
+    """Returns the patterns for a list's English entries, its Korean stems and its other Korean entries."""
+    entries = sorted(WORDS.words.get(name) or getattr(WORDS, name), key=len, reverse=True)
+    english = _join((entry.replace("*", r"\w*") for entry in entries if entry.isascii()), _ENGLISH_GAP)
+    stems = _join((entry[:-1] for entry in entries if not entry.isascii() and entry[-1] == "*"), _KOREAN_GAP)
+    words = (entry for entry in entries if not entry.isascii() and entry[-1] != "*")
+    whole_words = _join((rf"\b{word}\b" if len(word) == 1 else word for word in words), _KOREAN_GAP)
+    return re.compile(rf"\b(?:{english})s?\b", re.ASCII), re.compile(stems), re.compile(whole_words)
+
+
+def _join(entries: Iterable[str], gap: str) -> str:
+    pattern = "|".join(entries) or "(?!)"
+    for word, synonyms in WORDS.synonyms.items():
+        pattern = pattern.replace(word, f"(?:{'|'.join((word, *synonyms))})")
+    return pattern.replace(" ", gap)
+
+
+def _starts_word(text: str, start: int) -> bool:
+    """Korean may omit the space after a name: 배터리누액 has a 누액 (leak), but 이불 (duvet) has no 불 (fire)."""
+    before = text[max(start - _LONGEST_NAME, 0) : start].rpartition(" ")[2]
+    if before[-1:].isascii() or before.endswith("에서"):
+        return True
+    nouns = (before, VOCABULARY.affixes.sub("", before))
+    return any(len(noun) > 1 and compounds.find_head(split_units(noun), set())[1] for noun in nouns)
+
+
+def _find_ending(found: re.Match[str], is_stem: bool) -> int | None:
+    """Returns where a Korean word ends, or None if it is only the start of another one, as 연기 is of 연기력."""
+    text = found.string
+    end = (VOCABULARY.verb_endings.match(text, found.end()) or found).end()
+    rest = split_units(text[end : end + _LONGEST_NAME].partition(" ")[0])
+    is_complete = is_stem or not rest or rest[0].isascii() or compounds.find_head(rest, {rest})[0] == 0
+    return end if is_complete else None
+
+
+def _is_cancelled(word: Word, text: str) -> bool:
+    """Returns whether the word is negated, is part of an item's name, or describes another thing."""
+    previous, rest = text[: word.start].split()[-1:], text[word.ending :].lstrip()
+    lists = ("negations_after", "colored_parts") if word.condition.endswith("color") else ("negations_after",)
+    followers = (follower for name in lists for follower in _find_entries(name, rest[:_LONGEST_NAME]))
+    if WORDS.negations_before.intersection(previous) or any(follower.start == 0 for follower in followers):
+        return True
+    role = CONDITIONS[word.condition].role
+    if role == "feature" and (previous == ["for"] or _is_packaging(rest)):
+        return True
+    return any(
+        # A final appliance may be part of the thing, as in "backpack with bluetooth speaker".
+        not (role == "feature" and is_last and item.rule == compounds.APPLIANCES)
+        for item, is_last in _find_enclosing_names(text, word.start, word.end)
+        if WORDS.reporting_names.isdisjoint((item.id, item.method, item.rule))
+    )
+
+
+def _is_packaging(text: str) -> bool:
+    """A "fan box" is the packaging of a fan, but a "lunch box" is a thing of its own."""
+    contents = next((text.removesuffix(word) for word in WORDS.packaging if text.endswith(word)), "")
+    is_separate = contents.endswith(" ") or not contents.isascii()
+    return is_separate and not is_part_of_name(text, len(contents), len(text))
+
+
+def _find_enclosing_names(text: str, start: int, end: int) -> Iterator[tuple[Item, bool]]:
+    """Yields the item of each longer name that includes the range's end, and whether the name ends the text."""
+    starts = [at for at in range(max(end - _LONGEST_NAME, 0), end) if at in (0, start) or text[at - 1] == " "]
+    for last in range(end, min(end + _LONGEST_NAME, len(text)) + 1):
+        if text[last - 1] != " " and _NAME_END.match(text, last):
+            for first in starts:
+                if (first < start or last > end) and (item := names.find_literally(text[first:last])):
+                    yield item, last == len(text)

@@ -1,0 +1,99 @@
+"""Tests the lists of words for conditions, and the table of their effects."""
+
+from collections import Counter
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from app.rules import SITUATION_TAGS
+from app.rules._search import read_name
+from app.rules._search.effects import EFFECTS
+from app.rules._search.text import normalize_text
+from app.rules._search.words import WORDS, find_words
+from app.rules.advice import advice_for_item, advice_for_match
+from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, WARNINGS
+
+ENTRIES = [(entry.removesuffix("*"), condition) for condition, entries in WORDS.words.items() for entry in entries]
+ROWS = [*EFFECTS.alarms, *EFFECTS.cautions, *EFFECTS.changes, *EFFECTS.contents, *EFFECTS.damage]
+
+
+def list_conditions(text: str) -> set[str]:
+    return {word.condition for word in find_words(text)}
+
+
+def test_each_word_is_in_one_list() -> None:
+    assert [entry for entry, count in Counter(entry for entry, _ in ENTRIES).items() if count > 1] == []
+
+
+def test_entries_are_plain_text() -> None:
+    entries = [*(entry for entry, _ in ENTRIES), *WORDS.harmless_phrases, *WORDS.negations_after, *WORDS.colored_parts]
+    assert [entry for entry in entries if normalize_text(entry) != entry.removesuffix("*")] == []
+
+
+def test_each_word_reports_its_condition() -> None:
+    assert [entry for entry, condition in ENTRIES if condition not in list_conditions(f"{entry} zzz")] == []
+
+
+def test_each_harmless_phrase_reports_no_alarm() -> None:
+    alarming = {condition for row in EFFECTS.alarms for condition in row.when}
+    assert [phrase for phrase in WORDS.harmless_phrases if list_conditions(phrase.removesuffix("*")) & alarming] == []
+
+
+@pytest.mark.parametrize(
+    ("name", "conditions"),
+    [
+        ("가스가 계속 새는 버너", {"escaping-gas"}),
+        ("gas is leaking", {"escaping-gas"}),
+        ("leaking gas heater", {"leak"}),
+        ("배터리누액", {"battery", "leaking-fluid"}),
+        ("노란생수병", {"color"}),
+        ("불이 나오는 인형", {"electric"}),
+        ("runs on AA batteries", {"battery-powered"}),
+        ("broken safety glass", {"breakage"}),
+        ("smoking smoke detector", {"fire"}),
+        ("이불 난 것", set()),
+        ("재활용 불가", set()),
+        ("mercury-free thermometer", set()),
+        ("rechargeable fan box", set()),
+        ("rechargeable lunch box", {"rechargeable"}),
+    ],
+)
+def test_name_reports_conditions(name: str, conditions: set[str]) -> None:
+    assert read_name(name).conditions == conditions
+
+
+@settings(derandomize=True, deadline=None, max_examples=300)
+@given(st.lists(st.sampled_from([*(entry for entry, _ in ENTRIES[::7]), " ", "가"]) | st.text(max_size=2), max_size=8))
+def test_words_lie_in_the_text_and_none_covers_another(parts: list[str]) -> None:
+    text = normalize_text("".join(parts))
+    words = find_words(text)
+    assert all(0 <= word.start < word.end <= word.ending <= len(text) for word in words)
+    assert not any(word.covers(other) for word in words for other in words)
+
+
+def test_table_refers_to_existing_entries() -> None:
+    things = {"anything", *ITEMS, *METHODS, *RULES, *EFFECTS.groups}
+    things |= {
+        f"{kind}:{name}"
+        for kind, names in (("warning", WARNINGS), ("case", CASES), ("reports", WORDS.words))
+        for name in names
+    }
+    assert set(WORDS.reporting_names).union(*EFFECTS.groups.values()) <= things
+    for row in (*ROWS, *EFFECTS.notices.values()):
+        assert row.things | row.unless | row.keeps <= things
+        assert row.item in ITEMS or row.case in EFFECTS.notices
+        assert set(row.then) <= set(CASES)
+    for condition in EFFECTS.conditions.values():
+        assert set(condition.cases) <= set(CASES)
+        assert condition.tags | {condition.implies} <= {*SITUATION_TAGS, None}
+
+
+def test_every_list_has_an_effect() -> None:
+    assert set(EFFECTS.conditions).union(*(row.when for row in ROWS)) == set(WORDS.words)
+
+
+def test_own_cases_keep_the_index_that_clients_pass_back() -> None:
+    for item in ITEMS.values():
+        chosen = [advice_for_match(item.id, "", index).case.when for index in range(len(item.all_cases))]
+        assert chosen == [case.when for case in advice_for_item(item.id).cases], item.id
