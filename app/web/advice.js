@@ -3,7 +3,7 @@
 import { addressOf } from "/web/address.js";
 import { readItem, readRule } from "/web/client.js";
 import { $, element, fillList, fillSection, itemLink } from "/web/elements.js";
-import { showEmergency } from "/web/emergency.js";
+import { isNotice, showEmergency, splitSteps } from "/web/emergency.js";
 import { language, texts } from "/web/texts.js";
 
 /** The elements that show the server's texts, which may be in another language than the page. */
@@ -20,21 +20,20 @@ let shown = null;
 /** Shows a scan's result or an item's advice. The results of earlier releases lack some of the fields. */
 export function showAdvice(advice) {
   shown = advice;
-  // An emergency has its own box, and nothing about disposal applies yet.
-  const disposal = advice.emergency ? {} : advice;
-  const { rule, warnings = [], insufficiencies = [], disposal_steps: steps = [] } = disposal;
+  const { rule, warnings = [], insufficiencies = [] } = advice;
   // The answer and the cases of a question only repeat its choices.
-  const { answer = "", cases = [] } = isQuestion(advice) ? {} : disposal;
+  const { answer = "", cases = [] } = isQuestion(advice) ? {} : advice;
   showEmergency("emergency", advice);
   for (const id of FROM_SERVER) $(id).lang = advice.language;
   $("untranslated").hidden = advice.language === language;
   $("answer-text").textContent = answer;
   $("advice-notice").textContent = advice.notice ?? "";
   fillSection("warnings", "warning-list", warnings);
-  fillSection("how", "how-steps", steps);
+  fillSection("how", "how-steps", splitSteps(advice).disposal);
   // Without a rule, the insufficiencies only repeat the answer.
   fillSection("caution", "caution-list", rule ? insufficiencies : []);
-  fillSection("cases", "case-list", cases.map(({ when, then }) => [element("strong", when), element("span", then)]));
+  const others = cases.filter((entry) => !isNotice(advice, entry));
+  fillSection("cases", "case-list", others.map(({ when, then }) => [element("strong", when), element("span", then)]));
   showCorrection(advice);
   for (const id of ["answer", "correction"]) $(id).hidden = false;
   showRule(advice);
@@ -76,7 +75,7 @@ function showCorrection(advice) {
 
 async function showRule(advice) {
   $("rule").hidden = true;
-  const rule = advice.rule && !advice.emergency && (await readRule(advice.rule).catch(() => null));
+  const rule = advice.rule && (await readRule(advice.rule).catch(() => null));
   if (!rule || advice !== shown) return;
   $("source").textContent = texts.result.source(rule.category);
   $("rule-description").textContent = rule.description;

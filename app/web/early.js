@@ -1,16 +1,17 @@
 /** Shows the warnings and steps of a partial result. They stay while the model writes its reply, and if that fails. */
 
 import { $, capitalized, fillSection } from "/web/elements.js";
+import { splitSteps } from "/web/emergency.js";
 
 const FROM_SERVER = ["early-thing", "early-warning-list", "early-steps", "early-notice"];
 
 /**
  * Shows the advice of the partial result `seen` after the element with the id `place`, and returns whether it has any.
- * `seen` may be null, or come from an earlier release that sent no advice. An emergency has its own box.
+ * `seen` may be null, or come from an earlier release that sent no advice. Safety steps have their own box.
  */
 export function showEarlyAdvice(seen, place) {
-  const disposal = seen?.emergency ? null : seen;
-  const { disposal_steps: steps = [], warnings = [], name, category, notice = "", language = "" } = disposal ?? {};
+  const { warnings = [], name, category, notice = "", language = "" } = seen ?? {};
+  const steps = splitSteps(seen).disposal;
   for (const id of FROM_SERVER) $(id).lang = language;
   $("early-thing").textContent = capitalized(name ?? category ?? "");
   $("early-notice").textContent = notice;

@@ -1,11 +1,23 @@
-/** Shows the steps for an emergency, which come before everything else in a view. */
+/** Shows the safety steps of an emergency, which come before everything else in a view. The disposal advice follows. */
 
-import { $, capitalized, fillSection } from "/web/elements.js";
+import { $, fillSection } from "/web/elements.js";
+import { texts } from "/web/texts.js";
+
+/** Returns the advice's steps as `{ safety, disposal }`. In earlier releases, an emergency had only safety steps. */
+export function splitSteps(advice) {
+  const steps = advice?.disposal_steps ?? [];
+  const safety = advice?.emergency ? (advice.safety_steps ?? steps) : [];
+  return { safety, disposal: steps.slice(safety.length) };
+}
+
+/** Returns whether the advice or the match already gives this case as a safety step or a warning. */
+export function isNotice(advice, { when }) {
+  return [...splitSteps(advice).safety, ...(advice.warnings ?? [])].some((text) => text.startsWith(when));
+}
 
 /** Fills the box with the id `box`, or hides it if `advice` is null or not for an emergency. */
 export function showEmergency(box, advice) {
-  const { category = "", disposal_steps: steps = [], language = "" } = advice?.emergency ? advice : {};
-  $(box).lang = language;
-  $(`${box}-title`).textContent = capitalized(category);
-  fillSection(box, `${box}-steps`, steps);
+  $(`${box}-title`).textContent = texts.result.emergency;
+  $(`${box}-steps`).lang = advice?.language ?? "";
+  fillSection(box, `${box}-steps`, splitSteps(advice).safety);
 }

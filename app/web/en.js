@@ -175,6 +175,7 @@ export const result = {
   noWaste: "No waste in this photo",
   seen: "This looks like",
   chosen: "Your choice",
+  emergency: "Safety first",
   wrong: "Is it something else?",
   maybe: "Which of these is it?",
   tag: (tag) => tags[tag] ?? tag,

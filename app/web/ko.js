@@ -179,6 +179,7 @@ export const result = {
   noWaste: "버릴 물건이 보이지 않아요",
   seen: "이렇게 보여요",
   chosen: "직접 고른 품목",
+  emergency: "안전이 먼저예요",
   wrong: "다른 물건인가요?",
   maybe: "이 중 어느 것인가요?",
   tag: (tag) => tag.replaceAll("_", " "),

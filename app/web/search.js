@@ -3,7 +3,7 @@
 import { addressOf, parameters } from "/web/address.js";
 import { Failure, readItem, readRule, searchItems } from "/web/client.js";
 import { $, capitalized, element, fillList, fillSection, itemLink } from "/web/elements.js";
-import { showEmergency } from "/web/emergency.js";
+import { isNotice, showEmergency } from "/web/emergency.js";
 import { recall } from "/web/storage.js";
 import { language, texts } from "/web/texts.js";
 
@@ -48,7 +48,7 @@ async function loadMatches(query) {
   const similar = items.filter(({ exact = true }) => !exact);
   if (matches.length === 0) {
     const summary = similar.length > 0 ? texts.search.inexact : texts.search.none;
-    return { emergency, summary, similar, categories: emergency ? [] : await loadCategories() };
+    return { emergency, summary, similar, categories: await loadCategories() };
   }
   const summary = total > items.length ? texts.search.truncated(items.length, total) : texts.search.found(items.length);
   return { emergency, summary, matches, similar };
@@ -81,8 +81,8 @@ function render({ emergency = null, summary = "", matches = [], similar = [], ca
   showEmergency("search-emergency", emergency);
   $("search-summary").textContent = summary;
   const warned = new Set();
-  fillList("matches", matches.map((match) => resultLink(match, warned)));
-  fillSection("similar", "similar-list", similar.map((match) => resultLink(match, warned)));
+  fillList("matches", matches.map((match) => resultLink(match, warned, emergency)));
+  fillSection("similar", "similar-list", similar.map((match) => resultLink(match, warned, emergency)));
   fillSection("materials", "material-list", categories.map(categoryLink));
   $("category").hidden = !category;
   if (!category) return;
@@ -91,12 +91,14 @@ function render({ emergency = null, summary = "", matches = [], similar = [], ca
   fillList("category-steps", category.disposal_steps ?? []);
 }
 
-/** Shows each warning only under the first result that has it. `warned` collects the warnings shown so far. */
-function resultLink(match, warned) {
+/**
+ * Shows each warning only under the first result that has it. `warned` collects the warnings shown so far. `emergency`
+ * is the advice in the red box, or null.
+ */
+function resultLink(match, warned, emergency) {
   const link = itemLink(match);
-  if (match.case) link.append(element("p", `${match.case.when}: ${match.case.then}`));
-  // In an emergency, warnings about bins would distract from the steps.
-  if (match.emergency) return link;
+  const isShown = (match.emergency && emergency) || (match.case && isNotice(match, match.case));
+  if (match.case && !isShown) link.append(element("p", `${match.case.when}: ${match.case.then}`));
   const warnings = (match.warnings ?? []).filter((warning) => !warned.has(warning));
   for (const warning of warnings) warned.add(warning);
   if (warnings.length > 0) link.append(element("p", warnings.join(" "), { className: "warning" }));

@@ -4,7 +4,7 @@ import { addressOf, parameters } from "/web/address.js";
 import { NO_WASTE_TAG, showAdvice } from "/web/advice.js";
 import { clearEarlyAdvice, showEarlyAdvice } from "/web/early.js";
 import { $, capitalized, characterPicture, fillList } from "/web/elements.js";
-import { showEmergency } from "/web/emergency.js";
+import { isNotice, showEmergency } from "/web/emergency.js";
 import { language, texts } from "/web/texts.js";
 
 const UNKNOWN = "미분류";
@@ -50,10 +50,10 @@ function nameOf({ classification, situation_tags: tags, name, category }) {
   return name ?? (language === "ko" ? minor : null) ?? category ?? middle ?? major;
 }
 
-function showHeading(eyebrow, thing, { category, emergency }, tags) {
+function showHeading(eyebrow, thing, { category }, tags) {
   $("eyebrow").textContent = eyebrow;
   $("thing").textContent = capitalized(thing);
-  fillList("categories", category && category !== thing && !emergency ? [capitalized(category)] : []);
+  fillList("categories", category && category !== thing ? [capitalized(category)] : []);
   fillList("tags", tags.map(texts.result.tag));
   $("recognised").hidden = false;
   $("scan").classList.add("named");
@@ -72,7 +72,7 @@ export function showItem(advice) {
   showHeading(texts.result.chosen, advice.name, advice, []);
   const { case: matched } = advice;
   showEnd("chosen", { ...advice, language, cases: advice.cases.filter(({ when }) => when !== matched?.when) });
-  $("matched-case").hidden = !matched || advice.emergency;
+  $("matched-case").hidden = !matched || isNotice(advice, matched);
   $("matched-when").textContent = matched?.when ?? "";
   $("matched-then").textContent = matched?.then ?? "";
   $("item-back").hidden = !parameters().get("scan");

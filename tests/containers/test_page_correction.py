@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, expect
 
-from app.rules.advice import advice_for_item, describe_rule
+from app.rules.advice import Advice, advice_for_item, advice_for_match, advice_for_scan, describe_rule, search_items
 from app.rules.catalogue import RULES, WARNINGS
 from app.steps.chain import ANSWER_FORM
 from tests.common.accessibility import assert_accessible
@@ -122,28 +122,27 @@ def test_search_separates_guesses_and_leads_to_a_case(page: ScanPage) -> None:
     expect(page.find("#how-steps li")).to_have_text(advice_for_item("swollen-battery").disposal_steps)
 
 
-def expect_emergency_first(page: ScanPage, box: str, steps: list[str]) -> None:
-    expect(page.find(f"{box} li")).to_have_text(steps)
-    expect(page.find(f"{box} h2")).to_contain_text("119")
+def expect_emergency_first(page: ScanPage, box: str, advice: Advice, steps: str) -> None:
+    """Checks that the safety steps are in the red box, and that the list ``steps`` has the others."""
+    expect(page.find(f"{box} li")).to_have_text(advice.safety_steps)
+    expect(page.find(box)).to_contain_text("119")
     expect(page.find(box)).to_be_in_viewport(ratio=1)
     expect(page.find(box)).to_have_css("background-color", "rgb(179, 38, 30)")
-    expect(page.find("[data-text=how]:visible, .danger:visible, .warning:visible")).to_have_count(0)
+    expect(page.find(f"{steps} li:visible")).to_have_text(advice.disposal_steps[len(advice.safety_steps) :])
 
 
-@pytest.mark.parametrize(
-    ("locale", "query", "item"),
-    [("ko-KR", "연기 나는 보조배터리", "item-on-fire"), ("en-US", "oven smells of gas", "item-leaking-gas")],
-)
-def test_search_shows_an_emergency_first_and_nothing_about_disposal(
-    browser: Browser, scans: Scans, locale: str, query: str, item: str
+@pytest.mark.parametrize(("locale", "query"), [("ko-KR", "연기 나는 보조배터리"), ("en-US", "oven smells of gas")])
+def test_search_shows_an_emergency_first_and_then_the_disposal(
+    browser: Browser, scans: Scans, locale: str, query: str
 ) -> None:
-    steps = advice_for_item(item, locale[:2]).disposal_steps
+    match = search_items(query)[0]
+    advice = advice_for_match(match.item, match.name, match.case.index, locale[:2])
     with open_page(browser, scans, locale) as page:
         page.open(f"#search={query}")
-        expect(page.find("#search-emergency li")).to_have_text(steps)
+        expect(page.find("#search-emergency li")).to_have_text(advice.safety_steps)
         expect(page.find("#search-emergency")).to_be_in_viewport(ratio=1)
         page.find("#search .items a").first.click()
-        expect_emergency_first(page, "#emergency", steps)
+        expect_emergency_first(page, "#emergency", advice, "#how-steps")
         assert page.find("#emergency").bounding_box()["y"] < page.find("#thing").bounding_box()["y"]
         assert_accessible(page)
         page.open("#item=umbrella")
@@ -151,22 +150,45 @@ def test_search_shows_an_emergency_first_and_nothing_about_disposal(
         expect(page.find("#emergency")).to_be_hidden()
 
 
+def test_notice_for_a_harmless_thing_is_one_warning(page: ScanPage) -> None:
+    page.open("#search=불난 책")
+    expect(page.find("#search p").filter(has_text="119")).to_have_count(1)
+    expect(page.find("#search-emergency")).to_be_hidden()
+    page.find("#search .items a").first.click()
+    expect(page.find("#how-steps li")).to_have_text(advice_for_item("book").disposal_steps)
+    expect(page.find("#scan").get_by_text("119").filter(visible=True)).to_have_count(1)
+    expect(page.find("#warning-list")).to_contain_text("119")
+
+
+def test_emergency_of_an_earlier_release_has_all_its_steps_in_the_box(page: ScanPage, photo: Path) -> None:
+    steps = ["자리를 피해요.", "119에 신고해요."]
+    amend_status(page, "result", emergency=True, safety_steps=None, disposal_steps=steps)
+    page.ask(photo)
+    expect(page.find("#emergency li")).to_have_text(steps, timeout=60_000)
+    expect(page.find("#how")).to_be_hidden()
+
+
 @pytest.mark.parametrize(
-    ("part", "box", "fault"),
+    ("part", "box", "steps", "fault"),
     [
-        ("result", "#emergency", {}),
-        ("partial_result", "#failure-emergency", {"fault": "content_filter", "fault_schema": ANSWER_FORM}),
+        ("result", "#emergency", "#how-steps", {}),
+        (
+            "partial_result",
+            "#failure-emergency",
+            "#early-steps",
+            {"fault": "content_filter", "fault_schema": ANSWER_FORM},
+        ),
     ],
 )
 def test_scan_shows_an_emergency_first_even_if_it_fails(
-    page: ScanPage, photo: Path, model: ModelControl, part: str, box: str, fault: dict[str, str]
+    page: ScanPage, photo: Path, model: ModelControl, part: str, box: str, steps: str, fault: dict[str, str]
 ) -> None:
-    advice = advice_for_item("item-on-fire")
-    amend_status(page, part, **advice.model_dump(include={"emergency", "category", "disposal_steps", "warnings"}))
+    advice = advice_for_scan("재활용폐기물_전기전자제품", "연기 나는 토스터")
+    amend_status(page, part, **advice.model_dump(include={"emergency", "safety_steps", "category", "disposal_steps"}))
     with model.set(**fault):
         page.ask(photo)
         expect(page.find(box)).to_be_visible(timeout=60_000)
-    expect_emergency_first(page, box, advice.disposal_steps)
+    expect_emergency_first(page, box, advice, steps)
 
 
 def test_search_keeps_the_users_name_and_shows_each_warning_once(page: ScanPage) -> None:
