@@ -47,8 +47,7 @@ def describe(written: str) -> Description:
 
 def _split(written: str) -> tuple[str, list[tuple[str, str]]]:
     """Returns the words that help to identify the thing, and each word for a condition with that condition."""
-    text = normalize_text(written)
-    if not text:
+    if not (text := normalize_text(written)):
         return "", []
     words = find_words(text)
     spans = [(word.start, word.ending) for word in words if CONDITIONS[word.condition].role == "state"]

@@ -51,7 +51,7 @@ def find_by_prefix(text: str) -> list[Item]:
     """Completes a name that is still being typed, or that is given by its initial consonants."""
     typed = text_to_keystrokes(text)
     index = _get_index().initials if all("ㄱ" <= key <= "ㅎ" for key in typed) else _get_index().keystrokes
-    return [item for keys, item in index.get(typed[:1], ()) if keys.startswith(typed)]
+    return [item for keys, item in index.get(typed[: 3 if len(typed) >= 3 else 1], ()) if keys.startswith(typed)]
 
 
 def find_by_words(text: str) -> list[Item]:
@@ -104,9 +104,9 @@ _get_index = cache(_Index)
 
 
 def _index_completions(entries: Iterable[tuple[str, Item]]) -> dict[str, list[tuple[str, Item]]]:
-    """Groups by the first key. Short names come first, and then everyday items."""
+    """Groups by the first key, and by the first three. Short names come first, and then everyday items."""
     ranked = sorted(entries, key=lambda entry: (len(entry[0]), entry[1].prior != "high"))
-    return _group_by_key((keys[0], (keys, item)) for keys, item in ranked)
+    return _group_by_key((start, (keys, item)) for keys, item in ranked for start in {keys[:1], keys[:3]})
 
 
 def _group_by_key(pairs: Iterable[tuple[str, _T]]) -> dict[str, list[_T]]:

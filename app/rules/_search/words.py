@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterable, Iterator
+from itertools import filterfalse
 from typing import NamedTuple
 
 from pydantic import BaseModel
@@ -35,7 +36,7 @@ class _Words(BaseModel, extra="forbid"):
 WORDS = _Words.model_validate(read_toml("_search/words.toml"))
 CONDITIONS = {name: EFFECTS.conditions.get(name, Condition()) for name in WORDS.words}
 _ENGLISH_GAP = f" (?:(?:{'|'.join(filter(str.isascii, WORDS.fillers))}) )?"
-_KOREAN_GAP = f"(?:[이가은는을를도에로]|에서|으로)?(?: ?(?:{'|'.join(WORDS.fillers)}))? ?"
+_KOREAN_GAP = f"(?:[이가은는을를도에로]|에서|으로)?(?: ?(?:{'|'.join(filterfalse(str.isascii, WORDS.fillers))}))? ?"
 
 
 class Word(NamedTuple):
