@@ -79,7 +79,7 @@ async def item(
         str, Query(max_length=_QUERY_CHARACTERS, description="The `name` of a match, which the advice then uses.")
     ] = "",
     case: Annotated[
-        int | None, Query(ge=0, description="The `index` of a match's case. A dangerous case replaces the steps.")
+        int | None, Query(ge=0, description="The `index` of a match's case. A dangerous case changes the steps.")
     ] = None,
 ) -> ItemAdvice:
     """Returns the advice for an item, without a photo and without a reward."""

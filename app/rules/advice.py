@@ -73,7 +73,7 @@ class ConditionalAdvice(BaseModel):
 
 class MatchedCase(ConditionalAdvice):
     index: int = Field(description="The number by which a request for the item chooses this case.")
-    replaces_steps: bool = Field(description="Whether the case is so dangerous that the item's own steps do not apply.")
+    replaces_steps: bool = Field(description="Whether the item's own steps are unsafe or not enough in this case.")
 
 
 class ItemMatch(ItemSummary):

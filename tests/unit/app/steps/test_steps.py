@@ -41,6 +41,7 @@ def test_vision_publishes_partial_result() -> None:
         "name": "음료캔",
         "category": "캔과 고철",
         "emergency": False,
+        "safety_steps": [],
         "disposal_steps": advice.disposal_steps,
         "warnings": [],
         "notice": advice.notice,
