@@ -123,8 +123,8 @@ def _is_cancelled(word: Word, text: str) -> bool:
     if role == "feature" and (previous == ["for"] or _is_packaging(rest)):
         return True
     return any(
-        # A final appliance may be part of the thing, as in "backpack with bluetooth speaker".
-        not (role == "feature" and is_last and item.rule == compounds.APPLIANCES)
+        # An appliance may be part of the thing, as in "backpack with LED fan", and a built-in battery always counts.
+        not (role == "feature" and item.rule == compounds.APPLIANCES and (is_last or word.condition == "rechargeable"))
         for item, is_last in _find_enclosing_names(text, word.start, word.end)
         if WORDS.reporting_names.isdisjoint((item.id, item.method, item.rule))
     )

@@ -259,6 +259,7 @@ def test_size_count_color_or_bracket_does_not_change_the_item(name, details):
         ("오렌지 3개", "citrus-fruit"),
         ("약 30개", "pills"),
         ("정체불명 500mg", "pills"),
+        ("zorbex 2.5 mg", "pills"),
     ],
 )
 def test_size_or_color_counts_where_the_item_depends_on_it(query, item):
