@@ -97,8 +97,10 @@ function render({ emergency = null, summary = "", matches = [], similar = [], ca
  */
 function resultLink(match, warned, emergency) {
   const link = itemLink(match);
-  const isShown = (match.emergency && emergency) || (match.case && isNotice(match, match.case));
-  if (match.case && !isShown) link.append(element("p", `${match.case.when}: ${match.case.then}`));
+  const condition = match.case && `${match.case.when}: ${match.case.then}`;
+  const isShown = match.emergency ? emergency || warned.has(condition) : match.case && isNotice(match, match.case);
+  if (condition && !isShown) link.append(element("p", condition));
+  warned.add(condition);
   const warnings = (match.warnings ?? []).filter((warning) => !warned.has(warning));
   for (const warning of warnings) warned.add(warning);
   if (warnings.length > 0) link.append(element("p", warnings.join(" "), { className: "warning" }));

@@ -152,7 +152,7 @@ def test_search_shows_an_emergency_first_and_then_the_disposal(
 
 def test_notice_for_a_harmless_thing_is_one_warning(page: ScanPage) -> None:
     page.open("#search=불난 책")
-    expect(page.find("#search p").filter(has_text="119")).to_have_count(1)
+    expect(page.find("#matches p").filter(has_text="119")).to_have_count(1)
     expect(page.find("#search-emergency")).to_be_hidden()
     page.find("#search .items a").first.click()
     expect(page.find("#how-steps li")).to_have_text(advice_for_item("book").disposal_steps)
