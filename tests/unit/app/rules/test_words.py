@@ -51,6 +51,7 @@ def test_each_harmless_phrase_reports_no_alarm() -> None:
         ("불이 나오는 인형", {"electric"}),
         ("runs on AA batteries", {"battery-powered"}),
         ("broken safety glass", {"breakage"}),
+        ("깨진 형광등 유리", {"breakage"}),
         ("smoking smoke detector", {"fire"}),
         ("이불 난 것", set()),
         ("재활용 불가", set()),
