@@ -27,6 +27,8 @@ def open_page(browser: Browser, scans: Scans, locale: str) -> Iterator[ScanPage]
         page = ScanPage(context.new_page(), str(scans.http.base_url).rstrip("/"))
         page.open()
         yield page
+        # A status request may still be in a route's handler, whose error would fail the next test.
+        page.tab.unroute_all(behavior="wait")
 
 
 @pytest.mark.parametrize(("locale", "query"), [("ko-KR", "부탄가스"), ("en-US", "butane")])
