@@ -120,8 +120,10 @@ _NO_URL_SUPPORT_PHRASES = ("urls are not currently supported", "must be a base64
 _NO_VISION_PHRASES = ("image input is not supported", "this model is missing data required for image input")
 """llama.cpp and Ollama begin their 500 error like this for a model without vision."""
 _CRASH_PHRASES = (
-    *("reset before headers", "enginecore encountered an issue"),
-    *("runner has unexpectedly stopped", "encountered while running the model"),
+    "reset before headers",
+    "enginecore encountered an issue",
+    "runner has unexpectedly stopped",
+    "encountered while running the model",
 )
 """Envoy, vLLM and Ollama report with these words that the model's process died during the call. A probe cannot show
 this, because it may reach another replica or a restarted process."""
