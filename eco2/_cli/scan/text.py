@@ -66,8 +66,9 @@ def format_early_advice(photo: str, partial_result: Mapping[str, Any], language:
     paragraphs = list(filter(None, _format_advice(partial_result, _WORDS[language])))
     if not paragraphs:
         return ""
-    paragraphs = [[_format_title(photo, partial_result)], *paragraphs, [_wrap_text(partial_result["notice"])]]
-    return "\n\n".join("\n".join(lines) for lines in paragraphs)
+    head = [_format_safety_steps(partial_result), [_format_title(photo, partial_result)]]
+    paragraphs = [*head, *paragraphs, [_wrap_text(partial_result["notice"])]]
+    return "\n\n".join("\n".join(lines) for lines in paragraphs if lines)
 
 
 def replace_control_characters(text: str) -> str:
@@ -76,6 +77,7 @@ def replace_control_characters(text: str) -> str:
 
 
 def _format_paragraphs(photo: str, result: Mapping[str, Any], words: Mapping[str, str]) -> Iterator[list[str]]:
+    yield _format_safety_steps(result)
     yield [_format_title(photo, result), _wrap_text(result["answer"])]
     yield from _format_advice(result, words)
     if cases := result.get("cases"):
@@ -94,12 +96,16 @@ def _format_title(photo: str, result: Mapping[str, Any]) -> str:
     return _wrap_text(f"{photo}: {title}" if title else photo)
 
 
+def _format_safety_steps(result: Mapping[str, Any]) -> list[str]:
+    return [_wrap_text(step, "! ") for step in result.get("safety_steps", ())]
+
+
 def _format_advice(result: Mapping[str, Any], words: Mapping[str, str]) -> Iterator[list[str]]:
     yield [_wrap_text(warning, words["warning"]) for warning in result.get("warnings", ())]
     # Without a rule, the only insufficiency repeats the answer.
     if result.get("rule") and result["insufficiencies"]:
         yield [words["first"], *(_wrap_text(insufficiency, "  - ") for insufficiency in result["insufficiencies"])]
-    if steps := result.get("disposal_steps"):
+    if steps := result.get("disposal_steps", [])[len(result.get("safety_steps", ())) :]:
         yield [words["steps"], *(_wrap_text(step, f"  {number}. ") for number, step in enumerate(steps, 1))]
 
 

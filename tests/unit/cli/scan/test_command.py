@@ -205,3 +205,12 @@ def test_scan_waits_longer_for_a_deployment_with_a_long_model_timeout(scan, monk
     working = (200, {"status": "processing", "step": "scan"})
     with nullcontext() if waits else pytest.raises(CliError, match="did not finish"):
         assert scan(["a.jpg"], ACCEPTED, working, (200, features), working, completed())[0] == 0
+
+
+def test_safety_steps_are_printed_first_and_once():
+    steps = {"safety_steps": ["Call 119."], "disposal_steps": ["Call 119.", "Recycle it."], "warnings": ["Hot."]}
+    result = RESULT | steps | {"reward": GRANTED, "notice": "For Korea."}
+    for printed in (text.format_answer("a.jpg", result, "en"), text.format_early_advice("a.jpg", result, "en")):
+        assert printed.startswith("! Call 119.\n\na.jpg")
+        assert printed.count("Call 119.") == 1
+        assert "1. Recycle it." in printed
