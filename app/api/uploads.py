@@ -23,8 +23,8 @@ from app.domain.languages import DEFAULT_LANGUAGE, LANGUAGES, Language
 from app.gateway.public import BODY_BYTES
 from app.gateway.replies import PHOTO_TOO_LARGE
 from app.network.addresses import AddressRefused, check_url
-from app.photos._pool import DecoderPool, DecodersBusy
-from app.photos._refusals import PHOTO_FORMATS
+from app.photos.pool import DecoderPool, DecodersBusy
+from app.photos.refusals import PHOTO_FORMATS
 from app.state.scans import NewScan
 
 _LANGUAGE_FIELD: TypeAdapter[Language | None] = TypeAdapter(LanguageField)

@@ -13,7 +13,7 @@ from prometheus_client import Histogram
 from app import rules
 from app.builtin_model.items import CANDIDATES, ITEM_PROMPTS, NO_WASTE_PROMPTS, PROMPTS, TEXT_PROMPT, THING_PROMPTS
 from app.builtin_model.siglip import ImageEncoder, Vectors
-from app.photos._pool import DecoderPool
+from app.photos.pool import DecoderPool
 from app.rules.advice import Guess
 from app.runtime.caching import cache
 

@@ -15,8 +15,8 @@ from typing import IO, cast
 
 from app.domain.problem import Problem
 from app.photos._pipes import OUT_OF_MEMORY, read_message, write_message
-from app.photos._refusals import DAMAGED, too_many_pixels_error, unusable_image_error
 from app.photos.jpeg import JPEG
+from app.photos.refusals import DAMAGED, too_many_pixels_error, unusable_image_error
 
 _INHERITED_VARIABLES = ("LD_LIBRARY_PATH", "PYTHONDONTWRITEBYTECODE")
 """All other variables are withheld, because they may hold secrets."""

@@ -1,6 +1,6 @@
 """Validates uploaded photos, rotates them upright, shrinks them and removes their metadata.
 
-Nothing here limits the memory or the time that a photo takes. Prepare a user's photo only through ``_pool.py``.
+Nothing here limits the memory or the time that a photo takes. Prepare a user's photo only through ``pool.py``.
 """
 
 import math
@@ -14,9 +14,9 @@ import pillow_heif
 from PIL import AvifImagePlugin, ExifTags, Image, ImageOps, TiffImagePlugin, WebPImagePlugin  # noqa: F401
 
 from app.domain.problem import Problem
-from app.photos._refusals import DAMAGED, LARGE, too_many_pixels_error, unsupported_format_error, unusable_image_error
 from app.photos.jpeg import JPEG, JPEG_END, truncate_after_last_scan
 from app.photos.metadata import PNG, split_metadata
+from app.photos.refusals import DAMAGED, LARGE, too_many_pixels_error, unsupported_format_error, unusable_image_error
 
 LONGEST_SIDE = 1024
 """The limit in pixels. Models use a lower resolution than this."""

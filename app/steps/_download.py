@@ -13,8 +13,8 @@ from urllib.request import getproxies
 from app.domain.problem import Problem
 from app.model_client.errors import RETRY, Action, Cause, Decision
 from app.network.addresses import AddressRefused, check_url, is_allowed
-from app.photos._pool import DecoderPool, DecodersBusy
 from app.photos.download import DownloadBlocked, DownloadFailed, download_public_url
+from app.photos.pool import DecoderPool, DecodersBusy
 from app.state.record import Reason
 from app.steps.running import StepFailed
 

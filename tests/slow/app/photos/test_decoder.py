@@ -14,8 +14,8 @@ import pytest
 
 from app.domain.problem import Problem
 from app.photos._decoder import Decoder, Limits
-from app.photos._pool import MAIN_LIMITS, SPARE_LIMITS, DecoderPool
 from app.photos.pictures import prepare_photo
+from app.photos.pool import MAIN_LIMITS, SPARE_LIMITS, DecoderPool
 from tests.common.clients import ROOT, wait_for
 from tests.common.platforms import linux_only
 from tests.common.processes import list_decoders, process_seconds
@@ -168,7 +168,7 @@ def test_children_end_when_parent_is_killed():
 
 
 def test_ordinary_photo_passes_while_costly_ones_are_decoded(children, monkeypatch):
-    monkeypatch.setattr("app.photos._pool.MAIN_LIMITS", PATIENT)
+    monkeypatch.setattr("app.photos.pool.MAIN_LIMITS", PATIENT)
     with ThreadPoolExecutor(3) as threads, closing(DecoderPool()) as pool:
         costly = [threads.submit(pool.prepare, BytesIO(slow_tiff()), "one") for _ in range(3)]
         wait_for("both decoders to start", lambda: len(children()) == 2)

@@ -10,8 +10,8 @@ from PIL import Image
 
 from app.domain.problem import Problem
 from app.photos._decoder import Decoder
-from app.photos._pool import MAIN_LIMITS, SPARE_LIMITS
-from app.photos._refusals import LARGE
+from app.photos.pool import MAIN_LIMITS, SPARE_LIMITS
+from app.photos.refusals import LARGE
 from tests.common.platforms import linux_only
 from tests.slow.app.photos.test_pictures import encoded
 

@@ -24,8 +24,8 @@ from app.model_client.errors import (
 )
 from app.network import addresses, resolver
 from app.photos import download as module
-from app.photos._pool import DecoderPool, DecodersBusy
 from app.photos.download import DownloadFailed, download_public_url
+from app.photos.pool import DecoderPool, DecodersBusy
 from app.settings import ImageDownloader
 from app.state.record import Reason
 from app.state.steps import StepInput

@@ -8,10 +8,9 @@ from typing import NamedTuple
 
 import pytest
 
-from app.photos import _pool
 from app.photos._decoder import DecoderEnded
-from app.photos._pool import MAIN_LIMITS, DecoderPool, DecodersBusy
-from app.photos._refusals import DAMAGED, LARGE, too_many_pixels_error, unsupported_format_error, unusable_image_error
+from app.photos.pool import MAIN_LIMITS, DecoderPool, DecodersBusy
+from app.photos.refusals import DAMAGED, LARGE, too_many_pixels_error, unsupported_format_error, unusable_image_error
 from tests.common.clients import wait_for
 
 WAIT_SECONDS = 600
@@ -51,7 +50,7 @@ def scene(monkeypatch):
             scene.calls.put(call)
             return call.reply.result(30)
 
-    monkeypatch.setattr(_pool, "Decoder", FakeDecoder)
+    monkeypatch.setattr("app.photos.pool.Decoder", FakeDecoder)
     with ThreadPoolExecutor(8) as threads:
         scene = Scene(threads)
         yield scene

@@ -14,7 +14,7 @@ from typing import IO
 
 from app.domain.problem import Problem
 from app.photos._decoder import Decoder, DecoderEnded, Limits
-from app.photos._refusals import DAMAGED, LARGE
+from app.photos.refusals import DAMAGED, LARGE
 
 MAIN_LIMITS = Limits(memory_bytes=600_000_000, cpu_seconds=6.5)
 SPARE_LIMITS = Limits(memory_bytes=190_000_000, cpu_seconds=1.2, pixel_share=0.35)
