@@ -25,6 +25,7 @@ from app.tracing.spans import start_span
 
 _CONNECT_SECONDS = 15
 """The timeout is generous, because a busy process may need several seconds to notice that it is connected."""
+_OUTPUT_KEYS = (b'"content":', b'"output":', b'"usage":')
 _ANSWER_BYTES = 1024 * 1024
 """The largest response that is read. A normal one has about 2 KB."""
 
@@ -316,7 +317,7 @@ def _secrets_to_redact(url: SplitResult, api_key: str) -> str:
 
 
 def _parse_completion(body: bytes) -> Completion:
-    """Parses a successful response. Another body is no outage: the call may be billed, and so would every probe."""
+    """Parses a successful response. Unparsable output is no outage: it may be billed, and so would every probe."""
     try:
         return Completion.model_validate_json(body)
     except ValidationError as error:
@@ -325,7 +326,10 @@ def _parse_completion(body: bytes) -> Completion:
         problem = " ".join(map(str, (*first["loc"], first["msg"])))
         if body.startswith((b"data:", b"event:")):
             problem = "it is an event stream"
-        raise CallFailed(errors.RETRY, f"its answer is not a chat completion: {problem}") from None
+        # An empty body, a gateway's web page and its error in JSON are not a model's output.
+        has_output = body.lstrip()[:1] not in b"<{" or any(key in body for key in _OUTPUT_KEYS)
+        decision = errors.RETRY if has_output else errors.UNKNOWN_ERROR
+        raise CallFailed(decision, f"its answer is not a chat completion: {problem}") from None
 
 
 @cache

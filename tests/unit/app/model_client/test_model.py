@@ -204,10 +204,13 @@ def test_invalid_response_is_retryable(server: FakeModelServer, behaviour: Behav
     ("body", "cause"),
     [
         (b'data: {"choices": []}\n\ndata: [DONE]\n\n', "it is an event stream"),
-        (b'{"choices": [{"message": {}}]}\n\ndata: [DONE]', "Invalid JSON: trailing characters at line 3 column 1"),
-        (b"<html>", "Invalid JSON: expected value at line 1 column 1"),
+        (
+            b'{"choices": [{"message": {"content": ""}}]}\n\ndata: [DONE]',
+            "Invalid JSON: trailing characters at line 3 column 1",
+        ),
+        (b"a can", "Invalid JSON: expected value at line 1 column 1"),
         (b'{"output": "private"}', "choices Field required"),
-        (b'{"choices": []}', "choices List should have at least 1 item after validation, not 0"),
+        (b'{"choices": [], "usage": {}}', "choices List should have at least 1 item after validation, not 0"),
     ],
 )
 def test_unparsable_output_names_its_cause_and_costs_no_probe(server: FakeModelServer, body: bytes, cause: str) -> None:
@@ -233,6 +236,10 @@ def test_crash_is_an_interruption_although_another_replica_answers(server: FakeM
 
 UNKNOWN_ERRORS = [
     *(pytest.param(respond_with(status, b"{}"), id=str(status)) for status in (408, 418, 424, 451, 498, 500, 507)),
+    pytest.param(respond_with(200, b'<html><meta content="down">'), id="web page"),
+    pytest.param(respond_with(200, b""), id="empty"),
+    pytest.param(respond_with(200, b'{"code": 500, "msg": "down"}'), id="a gateway's error"),
+    pytest.param(respond_with(200, b'{"choices": []}'), id="no completion"),
     pytest.param(respond_with(200, error(code=500)), id="error within 200"),
     pytest.param(lambda request: request.wfile.write(b"Hello\r\n"), id="no HTTP"),
 ]
