@@ -78,9 +78,7 @@ class MatchedCase(ConditionalAdvice):
 
 class ItemMatch(ItemSummary):
     exact: bool = Field(description="False if the item is only a guess, because the query is not one of its names.")
-    emergency: bool = Field(
-        default=False, description="Whether the advice starts with safety steps. Show them at once."
-    )
+    emergency: bool = Field(default=False, description="Whether the advice starts with safety steps to show at once.")
     warnings: list[str] = Field(description="The dangers of the item and of the query. Show them with its name.")
     case: MatchedCase | None = Field(description='The case that a word of the query, such as "leaking", refers to.')
 
@@ -156,9 +154,7 @@ def describe_rule(rule: str, language: Language = DEFAULT_LANGUAGE) -> RuleSumma
         description=entry.description.to(language),
         disposal_steps=list_disposal_steps(METHODS[entry.default_method], language),
         ask_locally=[text.to(language) for text in entry.ask_locally],
-        sources=[
-            Citation(title=source.title.to(language), url=source.url, checked=source.checked) for source in sources
-        ],
+        sources=[Citation(title=page.title.to(language), url=page.url, checked=page.checked) for page in sources],
         verification=(_CHECKED if sources else _UNCHECKED).to(language),
     )
 

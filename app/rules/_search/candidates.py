@@ -40,8 +40,8 @@ def find_candidates(description: Description) -> Candidates:
         guesses = [item for item in compounds.list_named_items(name) if item.rule in _POWERED] + guesses
     if not guesses:
         guesses = [item for typed in dict.fromkeys((name, name.split()[-1])) for item in names.find_with_typo(typed)]
-    # The words before an accessory name another thing, as in "smart watch strap".
-    if not guesses and not PHRASES.accessories.search(name):
+    # The words before an accessory or an agent name another thing, as in "smart watch strap" and "grass killer".
+    if not guesses and not PHRASES.accessories.search(name) and not PHRASES.agents.search(name):
         guesses = by_head = _guess_without_last_words(name)
     return Candidates(dict.fromkeys(guesses, False), is_known=bool(by_head and description.name))
 

@@ -36,7 +36,8 @@ def describe(written: str) -> Description:
     qualifiers, qualifier_words = _split(" ".join(map("".join, _QUALIFIER.findall(written))))
     name, words = _split(_QUALIFIER.sub(" ", written))
     features = [word for word, condition in words if CONDITIONS[condition].role == "feature"]
-    name = _move_description_first(_PREPOSITION.sub(r"\2 \1", name), features)
+    ends_with_color = any(condition == "color" and text.endswith(word) for word, condition in words)
+    name = _move_description_first(_PREPOSITION.sub(r"\2 \1", name), features, ends_with_color)
     # An item's own name reports nothing, because its advice already allows for what the name says. Nor does a
     # first syllable, because it is usually still being typed.
     reported = qualifier_words + words
@@ -60,13 +61,13 @@ def _split(written: str) -> tuple[str, list[tuple[str, str]]]:
     return " ".join(name.split()), [(text[word.start : word.ending], word.condition) for word in words]
 
 
-def _move_description_first(name: str, features: list[str]) -> str:
-    """Turns 컵 유리로 된 거 (a cup, one made of glass) and "candle LED" into the usual word order."""
+def _move_description_first(name: str, features: list[str], ends_with_color: bool) -> str:
+    """Gives 컵 유리로 된 거 (a cup, one made of glass), "candle LED" and "lamp matte black" the usual word order."""
     described = VOCABULARY.pronouns.sub("", name).strip()
     has_pronoun = described != name
     words = described.split()
     before_feature = [name.removesuffix(feature).count(" ") for feature in features if name.endswith(feature)]
-    longest_name = len(words) if has_pronoun else min(before_feature, default=0)
+    longest_name = len(words) if has_pronoun else min(before_feature, default=len(words) if ends_with_color else 0)
     for length in range(longest_name, 0, -1)[:_LONGEST_DESCRIPTION]:
         thing = " ".join(words[:length])
         for form in (thing, VOCABULARY.affixes.sub("", thing)):

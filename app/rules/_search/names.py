@@ -56,7 +56,7 @@ def find_by_prefix(text: str) -> list[Item]:
 
 def find_by_words(text: str) -> list[Item]:
     """Returns the items that have all these words in one name or description."""
-    words = [_pad_with_spaces(split_units(word)) for word in text.split()]
+    words = [_pad(split_units(word)) for word in text.split()]
     candidates = _get_index().phrases.get(split_units(text)[0], ())
     return [item for phrase, item in candidates if all(word in phrase for word in words)]
 
@@ -71,7 +71,7 @@ def find_with_typo(text: str) -> list[Item]:
     return [candidates[keys] for keys in get_close_matches(typed, candidates, cutoff=_TYPO_SIMILARITY)]
 
 
-def _pad_with_spaces(units: Units) -> str:
+def _pad(units: Units) -> str:
     return f" {' '.join(units)} "
 
 
@@ -95,9 +95,7 @@ class _Index:
         self.initials = _index_completions((extract_initial_consonants(name.text), name.item) for name in korean)
         phrases = [(name.units, name.item) for name in guessable]
         phrases += [(split_units(normalize_text(text)), item) for item in ITEMS.values() for text in item.looks]
-        self.phrases = _group_by_key(
-            (unit, (_pad_with_spaces(units), item)) for units, item in phrases for unit in units
-        )
+        self.phrases = _group_by_key((unit, (_pad(units), item)) for units, item in phrases for unit in units)
 
 
 _get_index = cache(_Index)

@@ -24,6 +24,7 @@ class _Phrases(BaseModel, extra="forbid"):
     quantities: Pattern[str]
     containers: Pattern[str]
     accessories: Pattern[str]
+    agents: Pattern[str]
     imitations: Pattern[str]
     lookalikes: Pattern[str]
     generic: list[str]
@@ -130,8 +131,7 @@ def _list_shorter_forms(text: str) -> list[str]:
     # 자동차용 배터리 (a battery for cars) is a 자동차 배터리 (car battery).
     forms = [text, text.replace("용 ", " "), stem, _drop_ending(PHRASES.quantities, stem)]
     for form in (_drop_ending(PHRASES.quantities, text), forms[-1]):
-        forms += [form]
-        forms += [_remove(PHRASES.ordinary, form, count=count + 1) for count in range(len(form.split()))]
+        forms += [form, *(_remove(PHRASES.ordinary, form, count=count + 1) for count in range(len(form.split())))]
     # A single syllable beside an affix is too often part of another word.
     return [form for form in dict.fromkeys(forms) if len(form) > 1 or form in text.split()]
 

@@ -26,6 +26,9 @@ class _Words(BaseModel, extra="forbid"):
     negations_before: frozenset[str]
     negations_after: tuple[str, ...]
     packaging: tuple[str, ...]
+    joiners: tuple[str, ...]
+    unspaced: frozenset[str]
+    lookalikes: tuple[str, ...]
     reporting_names: frozenset[str]
     harmless_phrases: tuple[str, ...]
     colored_parts: tuple[str, ...]
@@ -72,7 +75,8 @@ def _find_entries(name: str, text: str) -> Iterator[Word]:
     yield from (Word(*found.span(), found.end(), name) for found in english.finditer(text))
     for pattern in () if text.isascii() else (stems, whole_words):
         for found in pattern.finditer(text):
-            if _starts_word(text, found.start()) and (ending := _find_ending(found, is_stem=pattern is stems)):
+            needs_no_space = pattern is stems and name in WORDS.unspaced
+            if _starts_word(text, found.start(), needs_no_space) and (ending := _find_ending(found, pattern is stems)):
                 yield Word(*found.span(), ending, name)
 
 
@@ -94,10 +98,11 @@ def _join(entries: Iterable[str], gap: str) -> str:
     return pattern.replace(" ", gap)
 
 
-def _starts_word(text: str, start: int) -> bool:
+def _starts_word(text: str, start: int, needs_no_space: bool) -> bool:
     """Korean may omit the space after a name: 배터리누액 has a 누액 (leak), but 이불 (duvet) has no 불 (fire)."""
     before = text[max(start - _LONGEST_NAME, 0) : start].rpartition(" ")[2]
-    if before[-1:].isascii() or before.endswith("에서"):
+    is_distinct = needs_no_space and not text[: start + 1].endswith(WORDS.lookalikes)
+    if is_distinct or before[-1:].isascii() or before.endswith("에서"):
         return True
     nouns = (before, VOCABULARY.affixes.sub("", before))
     return any(len(noun) > 1 and compounds.find_head(split_units(noun), set())[1] for noun in nouns)
@@ -133,7 +138,7 @@ def _is_cancelled(word: Word, text: str) -> bool:
 def _is_packaging(text: str) -> bool:
     """A "fan box" is the packaging of a fan, but a "lunch box" is a thing of its own."""
     contents = next((text.removesuffix(word) for word in WORDS.packaging if text.endswith(word)), "")
-    is_separate = contents.endswith(" ") or not contents.isascii()
+    is_separate = (contents.endswith(" ") or not contents.isascii()) and not contents.strip().endswith(WORDS.joiners)
     return is_separate and not is_part_of_name(text, len(contents), len(text))
 
 
