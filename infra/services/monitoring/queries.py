@@ -23,8 +23,8 @@ _REWARD_RETRIES = tuple(retry.name for retry in topology.REWARD_LADDER)
 _DEAD_REWARDS = topology.dead_letter_queue(topology.REWARD_TASK.queue)
 WAITING_REWARDS = (*_REWARD_RETRIES, _DEAD_REWARDS)
 """The queues that hold rewards which have failed at least once."""
-MODEL_QUEUES = (topology.VISION.queue, topology.ANSWER.queue, *(retry.name for retry in topology.VISION.delays))
-"""The queues that hold a scan while it calls the model or waits for it."""
+MODEL_QUEUES = (*(task.queue for task in topology.SCAN_TASKS), *(retry.name for retry in topology.VISION.delays))
+"""The queues that hold a scan while it calls the model or waits for it. An added step may call it too."""
 ALL_QUEUES = tuple(queue.name for queue in topology.QUEUES)
 
 MESSAGES = "eco2:queue_messages"
