@@ -87,6 +87,10 @@ class DecoderPool:
     def _join_queue(self, turn: _Turn) -> _Turn:
         with self._lock:
             insort(self._queue, turn, key=lambda queued: queued.since)
+            # A client with a costly photo leaves the spare decoder to others.
+            costly_clients = {queued.client for queued in self._queue if queued.is_costly}
+            for queued in self._queue:
+                queued.needs_main |= queued.client in costly_clients
             self._assign_decoders()
         return turn
 
@@ -99,7 +103,6 @@ class DecoderPool:
                 if turn.decoder.done():
                     return turn.decoder.result()
                 self._queue.remove(turn)
-                self._assign_decoders()
             raise DecodersBusy from None
 
     def _assign_decoders(self) -> None:
@@ -111,8 +114,4 @@ class DecoderPool:
                 turn.decoder.set_result(decoder)
 
     def _find_turn(self, decoder: Decoder) -> _Turn | None:
-        """Returns the first photo that may use the decoder. A client with a costly photo leaves the spare to others."""
-        if decoder is self._main:
-            return next(iter(self._queue), None)
-        costly_clients = {turn.client for turn in self._queue if turn.is_costly}
-        return next((turn for turn in self._queue if not turn.needs_main and turn.client not in costly_clients), None)
+        return next((turn for turn in self._queue if decoder is self._main or not turn.needs_main), None)

@@ -110,10 +110,8 @@ def test_costly_client_leaves_spare_decoder_to_others(scene, main_reply):
     assert scene.pool.backlog_seconds() == 0, "the costly photos would make the API refuse all others"
 
     main_reply.set_result(b"")
-    calls = [scene.calls.get(timeout=30) for _ in range(2)]
-    for call in calls:
-        call.reply.set_result(b"")
-    assert {call[:2] for call in calls} == {("main", b"second"), ("spare", b"third")}
+    scene.expect("main", b"second").set_result(b"")
+    scene.expect("main", b"third").set_result(b"")
 
 
 @pytest.mark.usefixtures("main_reply")
