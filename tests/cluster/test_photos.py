@@ -4,10 +4,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from tests.common.rewards import CAN
+from tests.common.clients import ROOT
 from tests.data.costly_photos import slow_tiff, tall_png
 
 pytestmark = pytest.mark.long
+
+CAN = ROOT / "tests" / "data" / "can.jpg"
 
 
 def count_restarts(shell):
