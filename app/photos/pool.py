@@ -2,7 +2,7 @@
 
 Only the main decoder has the limits for the largest photos, because two such processes would not fit into a pod. While
 it is busy, photos try the spare decoder, whose limits suit an ordinary photo. A photo that fails there waits for the
-main one. Costly photos therefore cannot occupy both decoders for long.
+main one. One client's costly photos therefore cannot occupy both decoders for long.
 """
 
 import threading
