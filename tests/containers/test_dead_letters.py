@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from typing import Any
-from urllib.parse import quote
 
 import pytest
 import redis
@@ -35,13 +34,17 @@ def store(application: Application) -> redis.Redis:
 @pytest.mark.long
 def test_dead_letter_consumer_uses_heartbeats(broker: Broker) -> None:
     """Without heartbeats, the broker would hold up to 100 letters for a node that failed silently."""
-    consumers = broker.http.get(f"/api/consumers/{topology.VHOST}").json()
-    [name] = {
-        consumer["channel_details"]["connection_name"]
-        for consumer in consumers
-        if consumer["queue"]["name"] == topology.DEAD_SCANS
-    }
-    assert 0 < broker.http.get(f"/api/connections/{quote(name, safe='')}").json()["timeout"] <= 30
+
+    def list_connections() -> list[Json]:
+        consumers = broker.http.get(f"/api/consumers/{topology.VHOST}").raise_for_status().json()
+        channels = [it["channel_details"] for it in consumers if it["queue"]["name"] == topology.DEAD_SCANS]
+        names = {channel["connection_name"] for channel in channels if channel}
+        connections = broker.http.get("/api/connections").raise_for_status().json()
+        return [connection for connection in connections if connection["name"] in names and "timeout" in connection]
+
+    # The API is ready before it subscribes, and the broker's statistics appear some seconds later.
+    [connection] = wait_for("the statistics of the consumer's connection", list_connections)
+    assert 0 < connection["timeout"] <= 30
 
 
 @dataclass(frozen=True)
