@@ -75,6 +75,11 @@ mount -t tmpfs -o mode=755 tmpfs /dev/net
 mknod --mode=666 /dev/net/tun c 10 200
 install --directory --owner={USER} --mode=700 /run/user/{USER}
 """
+# Podman prefers crun if it is installed, and crun starts no container on a machine with both cgroup versions.
+_CHOOSE_RUNC = """
+mkdir --parents .config/containers
+printf '%s\\n' '[engine]' 'runtime = "runc"' >.config/containers/containers.conf
+"""
 
 
 @dataclass(frozen=True)
@@ -122,6 +127,7 @@ class Docker:
         download = ("-m", "pip", "download", "--no-deps", f"--requirement={lock_file}", f"--dest={self.home}/wheels")
         version = run(["/usr/bin/python3", "--version"]).split()[1]
         run([sys.executable, *download, f"--python-version={version}"])
+        self.run_shell(_CHOOSE_RUNC)
         # Debian 12's rootless Podman would otherwise store a full copy of each layer.
         variables = f"XDG_RUNTIME_DIR=/run/user/{USER} STORAGE_DRIVER=overlay PIP_NO_INDEX=1 PIP_FIND_LINKS=~/wheels"
         for image in ("python:3.13", "python:3.13-slim", *_official_images().values()):
