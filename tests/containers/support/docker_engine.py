@@ -75,7 +75,7 @@ mount -t tmpfs -o mode=755 tmpfs /dev/net
 mknod --mode=666 /dev/net/tun c 10 200
 install --directory --owner={USER} --mode=700 /run/user/{USER}
 """
-# Podman prefers crun if it is installed, and crun starts no container on a machine with both cgroup versions.
+# Podman prefers crun if it is installed, and crun refuses a machine that has controllers in both cgroup versions.
 _CHOOSE_RUNC = """
 mkdir --parents .config/containers
 printf '%s\\n' '[engine]' 'runtime = "runc"' >.config/containers/containers.conf
