@@ -6,10 +6,12 @@ import sys
 from collections import Counter
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
+from datetime import UTC, datetime
 
 import httpx
 from prometheus_client.parser import text_string_to_metric_families
 
+from infra.library.kubernetes.autoscaling import LAST_POD_SECONDS
 from infra.library.rabbitmq.cluster import METRICS_PORT
 from lab.clients.shell import Shell
 from tests.cluster.profiles import PROD_OPTIONS
@@ -55,6 +57,20 @@ class Autoscaled:
 
         wait_for(f"{count} pods of {self.name}", are_there, SCALING_SECONDS, every_seconds=1)
         return self.pods
+
+    def wait_until_scale_up_has_settled(self) -> None:
+        """Call this before ``scale_down_at_once`` if several pods were added.
+
+        Kubernetes counts the one pod that it may remove from the replicas at the start of the policy's period.
+        It can therefore remove all pods that were added within that period.
+        """
+
+        def is_over() -> bool:
+            autoscaler = self.shell.get("horizontalpodautoscalers", f"keda-hpa-{self.name}", namespace=self.namespace)
+            age = datetime.now(UTC) - datetime.fromisoformat(autoscaler["status"]["lastScaleTime"])
+            return age.total_seconds() > LAST_POD_SECONDS
+
+        wait_for(f"the end of the policy period of {self.name}", is_over, SCALING_SECONDS, every_seconds=1)
 
     def scale_down_at_once(self) -> Json:
         """Removes the ScaledObject's five-minute stabilisation window, and returns the pod that is then terminated."""

@@ -143,6 +143,7 @@ def test_workers_scale_with_backlog_without_interrupting_tasks(shell: Shell, wor
     assert results(shell, backlog) == [BACKLOG_SECONDS] * BACKLOG
     assert all(has_taken_one(pod, backlog) for pod in pods)
 
+    workers.wait_until_scale_up_has_settled()
     last = send(shell, MAX_REPLICAS, LAST_SECONDS)
     wait_for("every worker to hold a task", lambda: all(has_taken_one(pod, last) for pod in pods), every_seconds=1)
     last_words = log(shell, workers.scale_down_at_once(), "--follow")
