@@ -5,6 +5,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from app.rules._search import Match, find_matching_items, names, read_name
+from app.rules._search.compounds import APPLIANCES
 from app.rules._search.text import normalize_text
 from app.rules._search.vocabulary import VOCABULARY
 from app.rules.advice import advice_for_item, advice_for_match, search_items
@@ -222,6 +223,17 @@ def test_fragment_of_an_unknown_name_finds_nothing(query):
 )
 def test_name_without_its_last_words_gives_a_marked_guess(query, item):
     assert best(query) == (item, False)
+
+
+@pytest.mark.parametrize("query", ["apple airtag", "raspberry pi", "salmon package", "사과 깎이"])
+def test_thing_that_is_named_after_a_food_is_not_food_waste(query):
+    assert "음식물류폐기물" not in [match.advice.item.rule for match in find_matches(query)]
+
+
+@pytest.mark.parametrize("query", ["smart lock", "smart key", "smart glasses", "스마트 반지", "멜로디 카드"])
+def test_thing_that_always_has_a_battery_is_an_appliance(query):
+    item, is_exact = best(query)
+    assert (ITEMS[item].rule, is_exact) == (APPLIANCES, True)
 
 
 DETAILS = [
