@@ -66,8 +66,9 @@ class Autoscaled:
         """
 
         def is_over() -> bool:
-            autoscaler = self.shell.get("horizontalpodautoscalers", f"keda-hpa-{self.name}", namespace=self.namespace)
-            age = datetime.now(UTC) - datetime.fromisoformat(autoscaler["status"]["lastScaleTime"])
+            autoscaler = (f"hpa/keda-hpa-{self.name}", f"--namespace={self.namespace}")
+            scaled_at = self.shell.kubectl("get", *autoscaler, "--output=jsonpath={.status.lastScaleTime}")
+            age = datetime.now(UTC) - datetime.fromisoformat(scaled_at.strip())
             return age.total_seconds() > LAST_POD_SECONDS
 
         wait_for(f"the end of the policy period of {self.name}", is_over, SCALING_SECONDS, every_seconds=1)
