@@ -230,7 +230,7 @@ def test_thing_that_is_named_after_a_food_is_not_food_waste(query):
     assert "음식물류폐기물" not in [match.advice.item.rule for match in find_matches(query)]
 
 
-@pytest.mark.parametrize("query", ["smart lock", "smart key", "smart glasses", "스마트 반지", "멜로디 카드"])
+@pytest.mark.parametrize("query", ["smart lock", "smart key", "smart ring", "스마트 반지", "멜로디 카드"])
 def test_thing_that_always_has_a_battery_is_an_appliance(query):
     item, is_exact = best(query)
     assert (ITEMS[item].rule, is_exact) == (APPLIANCES, True)
