@@ -72,12 +72,16 @@ def query(shell: Shell, sql: str) -> str:
     return shell.kubectl("exec", "-n", "db", primary, "-c", "postgres", "--", "psql", "app", "-Atc", sql).strip()
 
 
+def list_instances(shell: Shell) -> list[Json]:
+    return list(shell.get("pods", namespace="db", selector="cnpg.io/podRole=instance")["items"])
+
+
 def wait_until_replicated(shell: Shell, operator: str) -> None:
     """Waits until all instances run this operator's instance manager, and either standby can be promoted."""
     image = find_lab_image(operator)
 
     def is_replicated() -> bool:
-        pods = shell.get("pods", namespace="db", selector="cnpg.io/podRole=instance")["items"]
+        pods = list_instances(shell)
         status = database_status(shell)
         quorum = shell.get("failoverquorums", "db", namespace="db").get("status", {})
         return (
@@ -91,6 +95,10 @@ def wait_until_replicated(shell: Shell, operator: str) -> None:
     wait_for(f"three instances of {operator}", is_replicated, WAIT_SECONDS, every_seconds=3)
 
 
+def instance_uids(shell: Shell) -> set[str]:
+    return {pod["metadata"]["uid"] for pod in list_instances(shell)}
+
+
 def generations(shell: Shell, kind: str, *namespaces: str) -> dict[str, int | None]:
     """Returns each object's generation by its UID. The result changes if an object is edited or recreated."""
     objects = (obj for namespace in namespaces for obj in shell.get(kind, namespace=namespace)["items"])
@@ -100,10 +108,14 @@ def generations(shell: Shell, kind: str, *namespaces: str) -> dict[str, int | No
 def test_update_from_release_keeps_operators_and_warns(project: Project) -> None:
     before = generations(project.shell, "deployments", RABBITMQ_OPERATORS, "cnpg-system")
     assert len(before) == 3
+    old_instances = instance_uids(project.shell)
     project.run(PIN)
     project.run("eco2 setup --stack dev --yes")
     assert WARNING in project.run(UP)
     assert generations(project.shell, "deployments", RABBITMQ_OPERATORS, "cnpg-system") == before
+    # The update changes the instances' probes. The operator restarts them after Pulumi has finished.
+    wait_for("new instances", lambda: old_instances.isdisjoint(instance_uids(project.shell)), WAIT_SECONDS, 3)
+    wait_until_replicated(project.shell, CLOUDNATIVE_PG_BEFORE)
     assert WARNING in project.run("eco2 doctor")
 
 
