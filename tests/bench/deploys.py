@@ -25,7 +25,7 @@ from lab.pulumi.program import PLAIN_SDK
 from tests.bench.previews import PR_SET_CHILD_SUBREAPER
 from tests.cluster.new_user import ManifestServer, NewUser, create_new_user, empty_lab, shared_folder
 from tests.common.package import Package, build_wheel
-from tests.common.releases import RELEASES, Release
+from tests.common.releases import LAST_RELEASE, Release
 
 
 class Seconds(NamedTuple):
@@ -52,7 +52,7 @@ class Version:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("commit", nargs="?", default=str(RELEASES[-1]), help="default: the last release")
+    parser.add_argument("commit", nargs="?", default=str(LAST_RELEASE), help="default: the last release")
     parser.add_argument("--rounds", type=int, default=3, help="how often each is measured (default: 3)")
     arguments = parser.parse_args()
     with shared_folder() as folder, empty_lab(folder), ManifestServer() as manifests:

@@ -41,12 +41,12 @@ from tests.cluster.environment import lab_stack
 from tests.cluster.outages import Lab
 from tests.common.broker_series import require_next_broker
 from tests.common.clients import ROOT, ModelControl, Scans, wait_for
-from tests.common.releases import RELEASES
+from tests.common.releases import LAST_RELEASE, RELEASES
 from tests.common.rewards import CAN, assert_all_granted_once, reward_of
 
 pytestmark = [pytest.mark.long, pytest.mark.every_stack, pytest.mark.timeout(2700)]
 
-RELEASE_BY_STACK = {"dev": RELEASES[1], "prod": RELEASES[-1]}
+RELEASE_BY_STACK = {"dev": RELEASES[1], "prod": LAST_RELEASE}
 SERIES_BY_STACK = {"dev": ("4.1", "4.2"), "prod": ("4.2", "4.3")}
 STORES = ("rabbitmq", "redis", "postgres")
 RESTARTS_BY_STACK = {"dev": STORES, "prod": ("redis",)}

@@ -15,8 +15,6 @@ from tests.common.clients import ROOT
 @dataclass(frozen=True)
 class Release:
     commit: str
-    keeps_functions: bool = True
-    """If False, only the functions and constants that the release's program uses must stay compatible."""
 
     def __str__(self) -> str:
         return self.commit[:7]
@@ -40,7 +38,7 @@ class Release:
 
 
 RELEASES = (
-    Release("d33dcdddec93ea2256a7f388b50ea1e5fdff26a1", keeps_functions=False),
+    Release("d33dcdddec93ea2256a7f388b50ea1e5fdff26a1"),
     Release("1ae7a18ad645776e6a8fe9f87b25c9ea5d21b8c6"),
     Release("b84ec183a3523f8389053d3711dd96355c8e8f68"),
     Release("5c7961f6d1f8e272787d49eb48b86ce8cb684734"),
@@ -52,7 +50,11 @@ RELEASES = (
     Release("d12de3e0d95734bc880809fc47511a82b3b7b262"),
     Release("6028e3a4558e3080bca57f9ce96250bc49aacce8"),
     Release("6446a49dedf287386b431fce804a624a2b9b52d5"),
+    Release("6285845735395fcf0d9220978ae70dcd40692371"),
 )
+"""The data of each of these must open."""
+LAST_RELEASE = RELEASES[-1]
+"""Programs that follow its manual must keep working."""
 POSTGRES_FORMATS = {
     1: RELEASES[0],
     2: RELEASES[1],
@@ -60,3 +62,9 @@ POSTGRES_FORMATS = {
     4: RELEASES[2],
 }
 """For each released database schema, by the number of its last migration, a commit that writes it."""
+
+
+def read_upgrade_steps() -> str:
+    """Returns what the changelog says under "Before you upgrade" for the versions after the last release."""
+    unreleased = (ROOT / "CHANGELOG.md").read_text().partition(f"`{LAST_RELEASE}`")[0]
+    return unreleased.partition("### Before you upgrade")[2].partition("\n#")[0]

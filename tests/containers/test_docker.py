@@ -11,7 +11,7 @@ from infra import Cluster
 from infra.library.rabbitmq._versions import NEWEST_IMAGE, NEWEST_SERIES
 from tests.common import manual
 from tests.common.clients import ROOT, wait_for
-from tests.common.releases import RELEASES
+from tests.common.releases import LAST_RELEASE
 from tests.containers.support.checkouts import NO_PROXY_THERE
 from tests.containers.support.docker_engine import WEIGHTS, Docker, running_docker
 from tests.containers.support.live_edits import check_edit_and_recovery, make_dev
@@ -188,7 +188,7 @@ def test_profile_services_start_and_stop_behind_proxy(shell: Shell) -> None:
 @pytest.mark.usefixtures("prebuilt_image")
 def test_upgrade_keeps_volume_data(docker: Docker, shell: Shell) -> None:
     shell("git rm -r --quiet .")
-    shutil.copytree(RELEASES[-1].root, docker.home / "clone", dirs_exist_ok=True)
+    shutil.copytree(LAST_RELEASE.root, docker.home / "clone", dirs_exist_ok=True)
     docker.give("clone")
     shell("chmod -R a+rX .")
     shell(WITHOUT_BUILD)

@@ -25,7 +25,7 @@ from lab.builder.manifests import Manifests
 from lab.chaos.clients import PHOTO
 from tests.common.clients import ROOT
 from tests.common.package import Package, UvTool, build_wheel
-from tests.common.releases import RELEASES
+from tests.common.releases import LAST_RELEASE
 from tests.common.servers import Downloads
 
 
@@ -223,7 +223,7 @@ def test_pulumi_install_restores_a_checkout(package: Package, colleague_shell: s
 def test_released_project_previews_before_and_after_update(package: Package, repository: Path, tmp_path: Path) -> None:
     """The project specifies no toolchain, and is in a folder below another project's lock files."""
     folder = clone(package, repository, tmp_path / "clone")
-    Package(tmp_path, RELEASES[3].root).run_shell("eco2 init released --example celery", str(folder))
+    Package(tmp_path, LAST_RELEASE.root).run_shell("eco2 init released --example celery", str(folder))
     project = str(folder / "released")
     assert_passes_the_policies(package.run_shell("eco2 preview", project).stdout)
     package.run_shell("eco2 init --update", project)

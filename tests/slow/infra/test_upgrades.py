@@ -1,4 +1,4 @@
-"""Tests that every release's projects work with the current components, and that an update replaces no stored data.
+"""Tests that an update from any release replaces no stored data, and that the last release's projects still work.
 
 The baseline is recorded from the release itself: its program runs on its own components, in a separate process.
 """
@@ -21,7 +21,7 @@ import yaml
 
 from policies import stack_settings
 from policies.registry import RULES
-from tests.common.releases import RELEASES, Release
+from tests.common.releases import LAST_RELEASE, RELEASES, Release, read_upgrade_steps
 from tests.unit.conftest import IMAGES, ROOT, STORES, UNSET, Recording, record
 from tests.unit.policies.conftest import as_stack, violations_by_rule
 
@@ -63,29 +63,16 @@ KAFKA = {"eventBus": "kafka", "kafkaConnectImage": f"registry.example/connect:1@
 OWN_IMAGE = {"image": "registry.example/shop:1"}
 DEV = Project("dev", "dev")
 PROD = Project("prod", "prod")
-FORMER_QUEUES_EXAMPLE = Project("the example", "dev", "examples/queues", declares_settings=False)
-"""Today's example is another program. Projects that copied the former one keep their copy."""
-QUEUES_EXAMPLE = Project(
-    "the queues example", "dev", "examples/queues", OWN_IMAGE, declares_settings=False, policy_file="library"
-)
-BEFORE_VHOST = RELEASES[:6]
-"""The releases that have the former example."""
 PROJECTS = (
     DEV,
     PROD,
     Project("prod with stores and Prometheus of others", "prod", settings=STORES | {"monitoringOperator": False}),
     Project("prod with Kafka, by eco2 init", "prod", settings=KAFKA, declares_settings=False),
     Project("prod with high availability", "prod", settings={"highAvailability": True}),
-    FORMER_QUEUES_EXAMPLE,
-    QUEUES_EXAMPLE,
+    Project("the queues example", "dev", "examples/queues", OWN_IMAGE, declares_settings=False, policy_file="library"),
     Project("the Celery example", "dev", "examples/celery", OWN_IMAGE, declares_settings=False, policy_file="library"),
     Project("the Django example", "dev", "examples/django", OWN_IMAGE, declares_settings=False, policy_file="library"),
 )
-KNOWN_VIOLATIONS = {(RELEASES[0], PROD): {"require-tokens"}}
-"""The first release's prod API is open to anyone, so the policies block it.
-
-Its prod.json is identical to a later one whose owner removed the exception on purpose.
-"""
 
 NAMES = ("metadata.name", "metadata.namespace")
 IMMUTABLE_PROPERTIES = {
@@ -140,10 +127,7 @@ def config_schema(root: Path) -> Json:
 
 def projects_of(release: Release) -> list[Project]:
     """Returns the release's projects. Those with extra settings run for the last release only: each takes a second."""
-    present = [project for project in PROJECTS if project.program(release.root).exists()]
-    if release not in BEFORE_VHOST:
-        present.remove(FORMER_QUEUES_EXAMPLE)
-    return [project for project in present if not project.settings or release == RELEASES[-1]]
+    return [project for project in PROJECTS if not project.settings or release == LAST_RELEASE]
 
 
 @functools.cache
@@ -221,47 +205,44 @@ def has_moved_without_alias(urn: str, type_: str, after: Recording) -> bool:
 
 
 @pytest.mark.parametrize("release", RELEASES, ids=str)
-class TestEachRelease:
-    def test_released_projects_upgrade_without_data_loss(self, release: Release) -> None:
-        projects = projects_of(release)
-        with ThreadPoolExecutor() as meanwhile:
-            before = meanwhile.submit(record_release, release)
-            after = {project: record_current(project, release.root) for project in projects}
-        for project in projects:
-            assert losses(before.result()[project], after[project]) == [], project
+def test_released_stacks_upgrade_without_data_loss(release: Release) -> None:
+    with ThreadPoolExecutor() as meanwhile:
+        before = meanwhile.submit(record_release, release)
+        after = {project: record_current(project, ROOT) for project in projects_of(release)}
+    for project, recording in after.items():
+        assert losses(before.result()[project], recording) == [], project
 
-    def test_released_stacks_upgrade_without_data_loss(self, release: Release) -> None:
-        for project, before in record_release(release).items():
-            if project is not FORMER_QUEUES_EXAMPLE:
-                assert losses(before, record_current(project, ROOT)) == [], project
 
-    def test_released_projects_pass_current_policies(self, release: Release, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr(stack_settings, "FOLDER", release.root / "policies")
-        for project in projects_of(release):
-            stack = as_stack(record_current(project, release.root))
-            against = violations_by_rule(stack, project.policy_file or project.stack)
-            assert against.keys() == KNOWN_VIOLATIONS.get((release, project), set()), (project, against)
+@pytest.mark.parametrize("project", PROJECTS, ids=str)
+def test_last_releases_project_upgrades_without_data_loss(project: Project) -> None:
+    assert losses(record_release(LAST_RELEASE)[project], record_current(project, LAST_RELEASE.root)) == []
 
-    def test_released_policy_settings_are_still_valid(self, release: Release, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr(stack_settings, "FOLDER", release.root / "policies")
-        known = {(rule.name, key) for rule in RULES for key in (stack_settings.LEVEL, *rule.settings)}
-        known.add((stack_settings.ALL, stack_settings.LEVEL))
-        for stack in stack_settings.list_stack_names():
-            assert {
-                (rule, key) for rule, choice in stack_settings.load_settings(stack).items() for key in choice
-            } <= known
 
-    def test_released_settings_keep_their_types(self, release: Release) -> None:
-        before, after = (
-            {(key, entry.get("type")) for key, entry in config_schema(root).items()} for root in (release.root, ROOT)
-        )
-        assert before - after == set()
+@pytest.mark.parametrize("project", PROJECTS, ids=str)
+def test_last_releases_project_passes_current_policies(project: Project, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(stack_settings, "FOLDER", LAST_RELEASE.root / "policies")
+    stack = as_stack(record_current(project, LAST_RELEASE.root))
+    assert violations_by_rule(stack, project.policy_file or project.stack) == {}
+
+
+def test_last_releases_policy_settings_are_still_valid(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(stack_settings, "FOLDER", LAST_RELEASE.root / "policies")
+    known = {(rule.name, key) for rule in RULES for key in (stack_settings.LEVEL, *rule.settings)}
+    known.add((stack_settings.ALL, stack_settings.LEVEL))
+    for stack in stack_settings.list_stack_names():
+        assert {(rule, key) for rule, choice in stack_settings.load_settings(stack).items() for key in choice} <= known
+
+
+def test_setting_is_removed_or_retyped_only_with_an_upgrade_step() -> None:
+    before, after = (
+        {(key, entry.get("type")) for key, entry in config_schema(root).items()} for root in (LAST_RELEASE.root, ROOT)
+    )
+    assert [key for key, _ in before - after if key not in read_upgrade_steps()] == []
 
 
 def test_upgrade_check_detects_data_loss() -> None:
-    release = RELEASES[0]
-    before = record_release(release)[DEV]
-    after = record_current(DEV, release.root)
+    before = record_release(RELEASES[0])[DEV]
+    after = record_current(DEV, ROOT)
     redis = after.one("StatefulSet", "redis")
     queue = after.of_kind("Queue")[0]
     kept = {

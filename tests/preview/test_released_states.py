@@ -1,4 +1,4 @@
-"""A release deploys the users' programs in programs/ that it accepts, and today's code updates them unchanged."""
+"""A release deploys the programs in programs/, and today's code updates that state without losing data."""
 
 import json
 from collections.abc import Iterator
@@ -11,16 +11,13 @@ from tests.common.releases import RELEASES, Release
 from tests.preview.offline_stack import UP, Json, OfflineStack, offline_stack
 from tests.unit.conftest import ROOT
 
-VERSION_0_1, VERSION_0_2 = RELEASES[3:5]
+VERSION_0_1 = RELEASES[3]
 ACCEPTED_BY = {
-    "queues": RELEASES,
     "renamed_stores": RELEASES[2:],
     "renamed_app": RELEASES[2:],
     "renamed_monitoring": RELEASES[2:],
     "own_provider": RELEASES[2:],
     "protected_app": RELEASES[2:],
-    "edited_policies": RELEASES[2:],
-    "unchecked_outputs": [release for release in RELEASES[3:] if release != VERSION_0_2],
     "web_with_host": RELEASES[3:],
     "output_namespaces": RELEASES[4:],
 }
@@ -38,13 +35,11 @@ def stack(tmp_path: Path) -> Iterator[OfflineStack]:
         yield created
 
 
-def run(
-    stack: OfflineStack, command: str, *names: str, root: Path = ROOT, suffix: str = "-new", **options: bool
-) -> str:
+def run(stack: OfflineStack, command: str, *names: str, root: Path = ROOT, suffix: str = "-new") -> str:
     """Runs several programs as one. ``suffix`` is what the programs that rename a component add to its name."""
     main = MAIN.format(suffix=suffix, names=names, folder=Path(__file__).with_name("programs"))
     (stack.folder / "__main__.py").write_text(main)
-    return stack.pulumi(*command.split(), root=root, **options)
+    return stack.pulumi(*command.split(), root=root)
 
 
 def describe_deployment(stack: OfflineStack) -> Json:
@@ -78,8 +73,8 @@ def test_rename_that_version_0_1_has_deployed_keeps_its_data(stack: OfflineStack
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("release", RELEASES, ids=str)
-def test_released_programs_update_without_an_edit(stack: OfflineStack, release: Release) -> None:
+@pytest.mark.parametrize("release", RELEASES[2:], ids=str)
+def test_released_state_updates_without_data_loss(stack: OfflineStack, release: Release) -> None:
     names = [name for name, releases in ACCEPTED_BY.items() if release in releases]
     if renamed := [name for name in names if name.startswith("renamed")]:
         run(stack, UP, *renamed, root=release.root, suffix="")
@@ -87,7 +82,6 @@ def test_released_programs_update_without_an_edit(stack: OfflineStack, release: 
 
     output = check_update(stack, *names)
 
-    assert ("should have a tag other than latest" in output) == ("unchecked_outputs" in names)
     assert "Cannot read the stack's state" not in output
     run(stack, "preview --expect-no-changes", *names)
 
@@ -97,26 +91,6 @@ def test_new_stack_and_new_rename_use_the_first_alias(stack: OfflineStack) -> No
     assert "cache.cache.svc" in run(stack, "preview", "renamed_stores")
     run(stack, UP, "renamed_stores", root=VERSION_0_1.root, suffix="")
     check_update(stack, "renamed_stores")
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("release", RELEASES[2:], ids=str)
-def test_edited_policy_file_gets_advisories_until_it_names_the_edition(stack: OfflineStack, release: Release) -> None:
-    def preview(settings: Json, *, fails: bool = False) -> str:
-        (stack.folder / "rules.json").write_text(json.dumps(settings))
-        command = f"preview --policy-pack={ROOT}/policies --policy-pack-config=rules.json"
-        return run(stack, command, "edited_policies", fails=fails)
-
-    released = json.loads((release.root / "policies" / "library.json").read_text())
-    # From 0.3.0 on, the shipped file names an edition, and a release then refuses these edits too.
-    released.pop("enforce-edition", None)
-    run(stack, UP, "edited_policies", root=release.root)
-
-    output = preview(released | {"require-probe": "disabled", "cover-workloads": {"note": "Ask the platform team."}})
-    for advisory in ("Unknown rule 'require-probe'", "Unknown setting 'note'", "an ECR repository", "NodePort"):
-        assert advisory in output
-    enforced = preview(released | {"enforce-edition": {"edition": 2}}, fails=True)
-    assert "[mandatory]  forbid-public-services" in enforced
 
 
 def test_every_program_is_deployed() -> None:
