@@ -394,6 +394,8 @@ class GatewaySettings(Environment):
     auth_jwks: str = ""
     """The issuer's key set itself, as an alternative to ``auth_jwks_uri``."""
 
+    allowed_hosts: str = ""
+    """The hostnames that a gateway without an issuer serves besides loopback names, separated by commas."""
     cors_origins: str = ""
     """The origins whose pages may call the API, separated by commas."""
 
