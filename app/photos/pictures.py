@@ -119,8 +119,9 @@ def _shrink_picture(picture: Image.Image) -> Image.Image:
     elif picture.mode.startswith(("I", "F")):
         white = 0xFFFF if picture.mode.startswith("I;16") else cast(float, picture.getextrema()[1]) or 1
         picture = picture.point(lambda value: value * (255 / white)).convert("L")
+    # The result is always a copy, whose metadata may be changed. An opened file still needs its own.
     # This filter takes half the time of the default one, and is good enough for a model.
-    picture.thumbnail((LONGEST_SIDE, LONGEST_SIDE), Image.Resampling.BOX)
+    picture = picture.resize(_shrunk_size(*picture.size), Image.Resampling.BOX, reducing_gap=2)
     if picture.has_transparency_data:
         on_white = Image.new("RGB", picture.size, "white")
         with_alpha = picture.convert("RGBA")
@@ -137,6 +138,11 @@ def _decoded_size(width: int, height: int) -> tuple[int, int]:
         if MIN_DECODED_SIDE <= math.ceil(max(width, height) / fraction) <= LONGEST_SIDE:
             return max(1, width // fraction), max(1, height // fraction)
     return LONGEST_SIDE, LONGEST_SIDE
+
+
+def _shrunk_size(width: int, height: int) -> tuple[int, int]:
+    scale = min(1, LONGEST_SIDE / max(width, height))
+    return max(1, round(width * scale)), max(1, round(height * scale))
 
 
 def _read_orientation(upload: bytes, exif: bytes) -> object:

@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from tests.common.clients import ROOT
-from tests.data.costly_photos import slow_tiff, tall_png
+from tests.data.costly_photos import slow_jpeg, tall_png
 
 pytestmark = pytest.mark.long
 
@@ -17,7 +17,7 @@ def count_restarts(shell):
     return {pod["metadata"]["uid"]: pod["status"]["containerStatuses"][0]["restartCount"] for pod in pods}
 
 
-@pytest.mark.parametrize("create_photo", [tall_png, slow_tiff])
+@pytest.mark.parametrize("create_photo", [tall_png, slow_jpeg])
 def test_costly_uploads_restart_no_pod(shell, scans, tmp_path, create_photo):
     photo = tmp_path / "costly"
     photo.write_bytes(create_photo())

@@ -13,7 +13,7 @@ from PIL import Image
 from tests.common.clients import Scans
 from tests.common.processes import list_decoders
 from tests.containers.support.application import API, Application
-from tests.data.costly_photos import slow_tiff, tall_png
+from tests.data.costly_photos import slow_jpeg, tall_png
 
 pytestmark = pytest.mark.long
 
@@ -61,7 +61,7 @@ def test_concurrent_large_uploads_stay_within_memory_limit(scans: Scans, applica
     peak = 0
     with ThreadPoolExecutor(10) as pool:
         posted = [pool.submit(post, content) for content in photos * 2]
-        costly = [pool.submit(post, content) for content in (tall_png(), slow_tiff())]
+        costly = [pool.submit(post, content) for content in (tall_png(), slow_jpeg())]
         while not all(future.done() for future in posted + costly):
             assert scans.http.get("/livez").elapsed.total_seconds() < PROBE_SECONDS
             peak = max(peak, resident_bytes([api, *list_decoders(api)]))

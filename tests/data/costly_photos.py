@@ -2,10 +2,14 @@
 
 import struct
 import zlib
+from io import BytesIO
+
+from PIL import Image
 
 from tests.data.bad_photos import PNG_SIGNATURE, png_chunk
 
-_LONG = 4
+_JPEG_SCAN = b"\xff\xda"
+_JPEG_END = b"\xff\xd9"
 
 
 def tall_png(rows: int = 44_000_000) -> bytes:
@@ -15,14 +19,9 @@ def tall_png(rows: int = 44_000_000) -> bytes:
     return PNG_SIGNATURE + b"".join(png_chunk(kind, data) for kind, data in chunks.items())
 
 
-def slow_tiff(rows: int = 200_000) -> bytes:
-    """Returns a valid TIFF whose rows all share one long strip of padding. By default, decoding it takes minutes."""
-    strip = b"\x80" * 900_000 + b"\0\x7f"
-    offsets = 8 + len(strip)
-    lengths = offsets + 4 * rows
-    # Width, height, 8 bits, PackBits, grey, the strips' offsets, one row per strip, and the strips' lengths
-    tags = {256: 1, 257: rows, 258: 8, 259: 32773, 262: 1, 273: offsets, 278: 1, 279: lengths}
-    entries = [struct.pack("<HHII", tag, _LONG, rows if tag in (273, 279) else 1, value) for tag, value in tags.items()]
-    directory = struct.pack("<H", len(entries)) + b"".join(entries) + bytes(4)
-    tables = struct.pack("<I", 8) * rows + struct.pack("<I", len(strip)) * rows
-    return b"II*\0" + struct.pack("<I", lengths + 4 * rows) + strip + tables + directory
+def slow_jpeg(scans: int = 20_000) -> bytes:
+    """Returns a progressive JPEG that repeats its last scan. By default, decoding it takes minutes."""
+    file = BytesIO()
+    Image.new("L", (4000, 4000)).save(file, "JPEG", progressive=True)
+    start, marker, last_scan = file.getvalue().removesuffix(_JPEG_END).rpartition(_JPEG_SCAN)
+    return start + (marker + last_scan) * scans + _JPEG_END

@@ -16,7 +16,7 @@ from tests.bench.parsers.measuring import Subject, fill
 from tests.bench.parsers.requests import PHOTO
 from tests.common.clients import ROOT
 from tests.common.processes import list_decoders, process_seconds
-from tests.data.costly_photos import slow_tiff, tall_png
+from tests.data.costly_photos import slow_jpeg, tall_png
 
 ROOM = PHOTO - 100_000
 DECODER = Decoder(MAIN_LIMITS)
@@ -98,7 +98,7 @@ def other_shapes(small: Image.Image) -> dict[str, bytes]:
     chunks = webp[12:] + fill(b"JUNK\0\0\0\0", ROOM)
     shapes["a WebP with empty chunks"] = b"RIFF" + struct.pack("<I", len(chunks) + 4) + b"WEBP" + chunks
     shapes["a TIFF whose entries overlap"] = exif
-    shapes["a TIFF whose strips overlap"] = slow_tiff()
+    shapes["a JPEG that repeats a scan"] = slow_jpeg()
     shapes["a PNG of one column"] = tall_png()
     bmp_head = struct.pack("<2sIIIIiiHHIIiiII", b"BM", 0, 0, 62, 40, 6000, 6000, 1, 8, 1, 0, 0, 0, 2, 0) + b"abc\0def\0"
     for name, data in {

@@ -19,7 +19,7 @@ from app.photos.pool import MAIN_LIMITS, SPARE_LIMITS, DecoderPool
 from tests.common.clients import ROOT, wait_for
 from tests.common.platforms import linux_only
 from tests.common.processes import list_decoders, process_seconds
-from tests.data.costly_photos import slow_tiff, tall_png
+from tests.data.costly_photos import slow_jpeg, tall_png
 
 pytestmark = linux_only
 
@@ -30,11 +30,11 @@ PATIENT = Limits(MAIN_LIMITS.memory_bytes, cpu_seconds=600)
 PARENT = """
 from io import BytesIO
 from app.photos._decoder import Decoder, Limits
-from tests.data.costly_photos import slow_tiff
+from tests.data.costly_photos import slow_jpeg
 
 idle, busy = (Decoder(Limits(600_000_000, 600)) for _ in range(2))
 idle.start()
-busy.prepare(BytesIO(slow_tiff()))
+busy.prepare(BytesIO(slow_jpeg()))
 """
 
 
@@ -77,7 +77,7 @@ def test_child_starts_with_first_photo_and_is_reused(children, decoder):
     ("decoder", "create_photo", "limit"),
     [
         pytest.param(MAIN_LIMITS, tall_png, "600 MB of memory", id="memory"),
-        pytest.param(SPARE_LIMITS, slow_tiff, "1.2 s of CPU time", id="CPU time"),
+        pytest.param(SPARE_LIMITS, slow_jpeg, "1.2 s of CPU time", id="CPU time"),
     ],
     indirect=["decoder"],
 )
@@ -111,7 +111,7 @@ def test_crash_fails_only_its_photo(children, decoder, number, name):
     decoder.prepare(PHOTO)
     [child] = children()
     with ThreadPoolExecutor() as threads:
-        decoding = threads.submit(decoder.prepare, BytesIO(slow_tiff()))
+        decoding = threads.submit(decoder.prepare, BytesIO(slow_jpeg()))
         wait_until_decoding(child)
         os.kill(child, number)
     assert decoding.exception().cause == "damaged"
@@ -150,7 +150,7 @@ def test_close_ends_busy_child_without_replacing_it(children, decoder):
     decoder.prepare(PHOTO)
     [child] = children()
     with ThreadPoolExecutor() as threads:
-        decoding = threads.submit(decoder.prepare, BytesIO(slow_tiff()))
+        decoding = threads.submit(decoder.prepare, BytesIO(slow_jpeg()))
         wait_until_decoding(child)
         decoder.close()
     assert isinstance(decoding.exception(), Problem)
@@ -170,7 +170,7 @@ def test_children_end_when_parent_is_killed():
 def test_ordinary_photo_passes_while_costly_ones_are_decoded(children, monkeypatch):
     monkeypatch.setattr("app.photos.pool.MAIN_LIMITS", PATIENT)
     with ThreadPoolExecutor(3) as threads, closing(DecoderPool()) as pool:
-        costly = [threads.submit(pool.prepare, BytesIO(slow_tiff()), "one") for _ in range(3)]
+        costly = [threads.submit(pool.prepare, BytesIO(slow_jpeg()), "one") for _ in range(3)]
         wait_for("both decoders to start", lambda: len(children()) == 2)
         assert pool.prepare(PHOTO, "another") == PREPARED
         assert not any(future.done() for future in costly)

@@ -94,6 +94,11 @@ def test_large_jpeg_is_decoded_at_reduced_scale(taken: tuple[int, int], kept: tu
     assert decoded(prepare_photo(encoded(Image.new("RGB", taken), "JPEG"))).size == kept
 
 
+@pytest.mark.parametrize(("taken", "kept"), [((5000, 1), (1024, 1)), ((1, 5000), (1, 1024))])
+def test_thin_picture_keeps_one_pixel(taken: tuple[int, int], kept: tuple[int, int]) -> None:
+    assert decoded(prepare_photo(encoded(Image.new("RGB", taken), "PNG"))).size == kept
+
+
 def test_small_photo_is_not_upscaled() -> None:
     assert decoded(prepare_photo(encoded(Image.new("RGB", (20, 10)), "PNG"))).size == (20, 10)
 
