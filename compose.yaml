@@ -53,8 +53,8 @@ services:
       USER_SCANS_PER_DAY: ${USER_SCANS_PER_DAY:-0}
     depends_on: [rabbitmq, redis]
 
-  # Clients call the gateway. It trusts the X-User-ID header unless a token issuer is configured. See
-  # docs/how-to/authentication.md.
+  # Clients call the gateway. Without a token issuer, it trusts the X-User-ID header, and serves only loopback hostnames
+  # and ALLOWED_HOSTS. See docs/how-to/authentication.md.
   gateway:
     <<: *service
     image: ${ENVOY_IMAGE:-envoyproxy/envoy:distroless-v1.40.2}
@@ -186,6 +186,7 @@ services:
         python -m app.gateway >/gateway/new
         mv /gateway/new /gateway/envoy.json
     environment:
+      ALLOWED_HOSTS: ${ALLOWED_HOSTS:-}
       AUTH_ISSUER: ${AUTH_ISSUER:-}
       AUTH_AUDIENCE: ${AUTH_AUDIENCE:-}
       AUTH_AUDIENCE_CLAIM: ${AUTH_AUDIENCE_CLAIM:-aud}

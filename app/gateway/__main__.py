@@ -5,6 +5,7 @@ import signal
 import sys
 
 from app.gateway.bootstrap import Address, Gateway, build_envoy_bootstrap
+from app.gateway.hosts import Hosts, normalize_hosts
 from app.gateway.public import Tokens, normalize_origins
 from app.settings import GatewaySettings
 
@@ -16,10 +17,18 @@ def main() -> None:
         authz=Address(host=settings.authz_host, port=settings.authz_port),
         heap_bytes=settings.gateway_heap_bytes,
         tokens=_token_settings(settings),
+        hosts=_parse_hosts(settings),
         otlp_endpoint=settings.otel_exporter_otlp_endpoint,
         cors_origins=_parse_cors_origins(settings),
     )
     json.dump(build_envoy_bootstrap(gateway), sys.stdout, indent=1)
+
+
+def _parse_hosts(settings: GatewaySettings) -> Hosts:
+    try:
+        return Hosts(names=normalize_hosts(settings.allowed_hosts.split(",")))
+    except ValueError as error:
+        sys.exit(f"ALLOWED_HOSTS: {error}")
 
 
 def _parse_cors_origins(settings: GatewaySettings) -> tuple[str, ...]:

@@ -1,11 +1,14 @@
 """The public listeners: authentication, routes, size limits and timeouts."""
 
+import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from http import HTTPStatus
 
 from . import cors, tls
 from .cors import normalize_origins as normalize_origins
 from .fields import Address, Json, build_listener, build_typed_config
+from .hosts import Hosts, build_refusal_routes
 from .replies import JWT_FAILURE, SCAN_SUBMISSION_MATCHER, build_local_replies
 from .telemetry import ACCESS_LOG, NOT_TRACED, build_tracing_config
 
@@ -31,6 +34,22 @@ CLOCK_SKEW_SECONDS = 60
 _AUTHZ_SECONDS = 0.5
 _JWKS_SECONDS = 300
 _FRESH_JWKS_SECONDS = 1
+
+PUBLIC_PATHS = (
+    "classify",
+    "task",
+    "items",
+    "rules",
+    "features",
+    "me",
+    "web",
+    "docs",
+    "openapi.json",
+    "livez",
+    "readyz",
+)
+"""The first segments of the paths that clients may call, besides /. The API's other paths, such as /metrics, are
+internal. A list of those could not cover all the spellings that the API accepts."""
 
 _USER = "x-user-id"
 _CLAIMS = "claims"
@@ -76,13 +95,15 @@ class Tokens:
 
 @dataclass(frozen=True, kw_only=True)
 class Gateway:
-    """The gateway's settings. Without ``tokens``, it trusts the X-User-ID header from any client."""
+    """The gateway's settings. Without ``tokens``, it trusts the X-User-ID header, and serves only ``hosts``."""
 
     api: Address
     authz: Address
     heap_bytes: int
     """The heap size above which requests are rejected."""
     tokens: Tokens | None = None
+    hosts: Hosts = field(default_factory=Hosts)
+    """Used only without ``tokens``."""
     otlp_endpoint: str = ""
     """The OTLP/HTTP endpoint for spans. Empty disables tracing."""
     cors_origins: Sequence[str] = ()
@@ -112,13 +133,20 @@ def _build_connection_manager(gateway: Gateway) -> Json:
         "stat_prefix": "public",
         "access_log": ACCESS_LOG,
         "local_reply_config": build_local_replies(
-            checks_tokens=gateway.tokens is not None, cross_origin=bool(gateway.cors_origins)
+            checks_tokens=gateway.tokens is not None,
+            cross_origin=bool(gateway.cors_origins),
+            hosts_setting=gateway.hosts.setting,
         ),
         "server_header_transformation": "PASS_THROUGH",
         "use_remote_address": True,
+        "strip_any_host_port": True,
+        # Otherwise a sidecar behind the gateway could resolve /web/../metrics to an internal path.
+        "normalize_path": True,
+        "path_with_escaped_slashes_action": "UNESCAPE_AND_FORWARD",
         "http_protocol_options": {
             "accept_http_10": True,
-            "default_host_for_http_10": "gateway",
+            # Some health checks send no Host header. Browsers always send one.
+            "default_host_for_http_10": "localhost",
             # Apache HttpClient offers a TLS upgrade with every request, and continues if it is ignored.
             "ignore_http_11_upgrade": [{"safe_regex": {"regex": ".*"}}],
         },
@@ -163,12 +191,29 @@ def _build_routes(gateway: Gateway) -> list[Json]:
         }
 
     return [
+        *(build_refusal_routes(gateway.hosts) if gateway.tokens is None else ()),
+        _build_not_found_route(gateway),
         to_api({"prefix": "/", "headers": [SCAN_SUBMISSION_MATCHER]}, needs_token=True, seconds=ACCEPT_SECONDS),
         to_api({"prefix": "/", "headers": [_MUTATING_METHOD_MATCHER]}, needs_token=True),
         to_api({"path_separated_prefix": "/me"}, needs_token=True),
         to_api({"safe_regex": {"regex": "/task/[^/]+/events"}}, needs_token=False, cluster="streams", seconds=0),
         to_api({"prefix": "/"}, needs_token=False),
     ]
+
+
+def _build_not_found_route(gateway: Gateway) -> Json:
+    """Returns the route of all paths that are not public. Envoy limits the size of a regex, so each path has one."""
+    patterns = [rf"/{re.escape(segment)}([/?].*)?" for segment in PUBLIC_PATHS] + [r"/(\?.*)?"]
+    is_none_of_them = [
+        {"name": ":path", "string_match": {"safe_regex": {"regex": pattern}}, "invert_match": True}
+        for pattern in patterns
+    ]
+    return {
+        "match": {"prefix": "/", "headers": is_none_of_them},
+        "direct_response": {"status": HTTPStatus.NOT_FOUND.value},
+        "typed_per_filter_config": _WITHOUT_TOKEN if gateway.tokens is not None else {},
+        "tracing": NOT_TRACED,
+    }
 
 
 def _build_http_filters(gateway: Gateway) -> list[Json]:

@@ -23,6 +23,7 @@ _PROBLEMS = (
     (HTTPStatus.BAD_REQUEST, "no-http-request", "The request is not valid HTTP. Is its URL percent-encoded?"),
     (HTTPStatus.UNAUTHORIZED, "unauthorized", "The Authorization header has no valid token: %LOCAL_REPLY_BODY%."),
     (HTTPStatus.FORBIDDEN, "forbidden", "The token is meant for another service."),
+    (HTTPStatus.NOT_FOUND, "not-found", "The API has no such route. GET /docs lists its routes."),
     (HTTPStatus.REQUEST_TIMEOUT, "head-too-slow", "The headers of the request took too long to arrive.", _NO_HEAD),
     (HTTPStatus.REQUEST_TIMEOUT, "too-slow", "The request took too long to arrive."),
     (HTTPStatus.REQUEST_ENTITY_TOO_LARGE, "too-large", PHOTO_TOO_LARGE),
@@ -88,6 +89,14 @@ def _submission_timeout_mapper() -> Json:
     return _build_status_mapper(*_UNAVAILABLE) | {"filter": late, "status_code": HTTPStatus.SERVICE_UNAVAILABLE.value}
 
 
+def _unknown_host_mapper(setting: str) -> Json:
+    detail = (
+        "The API has no token issuer, so it does not serve the host %REQUEST_HEADER(:AUTHORITY)%. Use localhost, or "
+        f"add the host to {setting}."
+    )
+    return _build_status_mapper(HTTPStatus.MISDIRECTED_REQUEST, "unknown-host", detail)
+
+
 _OF_AUTHZ: Json = {
     "filter": {
         "and_filter": {
@@ -106,7 +115,7 @@ _BEFORE_FILTERS = (_build_status_mapper(*_HEAD_TOO_LARGE), _build_status_mapper(
 _ANY_ORIGIN_HEADERS = {"access-control-allow-origin": "*", "access-control-expose-headers": "Retry-After"}
 
 
-def build_local_replies(*, checks_tokens: bool, cross_origin: bool) -> Json:
+def build_local_replies(*, checks_tokens: bool, cross_origin: bool, hosts_setting: str) -> Json:
     """Returns the local reply configuration.
 
     Without tokens, it must not mention the JWT filter. The policy require-tokens detects token checks by that name.
@@ -114,7 +123,7 @@ def build_local_replies(*, checks_tokens: bool, cross_origin: bool) -> Json:
     return {
         "mappers": [
             *(_with_headers(mapper, _ANY_ORIGIN_HEADERS) for mapper in _BEFORE_FILTERS if cross_origin),
-            *([_OF_AUTHZ, _jwks_unavailable_mapper()] if checks_tokens else []),
+            *([_OF_AUTHZ, _jwks_unavailable_mapper()] if checks_tokens else [_unknown_host_mapper(hosts_setting)]),
             _submission_timeout_mapper(),
             *(_build_status_mapper(*problem) for problem in _PROBLEMS),
         ]

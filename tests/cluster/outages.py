@@ -122,6 +122,7 @@ class Lab(health.Lab):
 
     def outbox_entries(self) -> float:
         """Returns the number of scans that wait for the broker, according to the API's metric."""
-        lines = self.scans.http.get("/metrics").text.splitlines()
+        pod = self.shell.ready_pods("scan", API)[0]
+        lines = self.scans.http.get(f"http://{pod['status']['podIP']}:8000/metrics").text.splitlines()
         [value] = [line.split()[1] for line in lines if line.startswith("scan_outbox_entries ")]
         return float(value)

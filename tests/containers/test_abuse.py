@@ -27,6 +27,7 @@ pytestmark = pytest.mark.long
 MIB = 1024 * 1024
 POLLS = 3_000
 POLLERS = 50
+STREAMS = "scan_event_streams"
 DEAF_READERS = 200
 LISTENERS = 5
 CONCURRENCY = 30
@@ -78,25 +79,20 @@ def test_heavy_polling_does_not_block_other_clients(photo: Path, scans: Scans, m
     assert slowest < all_seconds / 2, "the polling blocked other requests"
 
 
-def open_streams(scans: Scans) -> float:
-    [line] = [line for line in scans.http.get("/metrics").text.splitlines() if line.startswith("scan_event_streams ")]
-    return float(line.split()[1])
-
-
 def test_unread_streams_do_not_block_other_clients(scans: Scans, model: ModelControl, application: Application) -> None:
     with application.redis() as state, ExitStack() as deaf, ThreadPoolExecutor(LISTENERS) as pool:
         faults = Faults(scans, state)
         [task_id] = faults.pause_at(f"{Step.VISION}.{Point.BEGUN}")
         for _ in range(DEAF_READERS):
             opened = deaf.enter_context(raw_connection(scans.http.base_url, receive_bytes=2048))
-            opened.send(f"GET /task/{task_id}/events HTTP/1.1\r\nHost: x\r\n\r\n".encode())
+            opened.send(f"GET /task/{task_id}/events HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
         listening = [pool.submit(scans.events, task_id) for _ in range(LISTENERS)]
-        wait_for("the streams", lambda: open_streams(scans) == DEAF_READERS + LISTENERS)
+        wait_for("the streams", lambda: application.metric(API, STREAMS) == DEAF_READERS + LISTENERS)
         faults.resume([task_id])
         start = time.monotonic()
         assert {future.result()[-1].data["status"] for future in listening} == {"completed"}
         assert time.monotonic() - start < HELD_UP_SECONDS
-        wait_for("the end of streams that nobody reads", lambda: open_streams(scans) == 0, 20)
+        wait_for("the end of streams that nobody reads", lambda: application.metric(API, STREAMS) == 0, 20)
 
 
 async def post_concurrently(scans: Scans, body: Json, headers: dict[str, str]) -> list[httpx.Response]:
@@ -129,7 +125,7 @@ def test_idempotent_retry_overtakes_stalled_upload(scans: Scans, model: ModelCon
     document = {"image_url": "https://photos.example.com/can.jpg", "user_input": marker}
     body = json.dumps(document).encode()
     head = (
-        f"POST /classify/async HTTP/1.1\r\nHost: x\r\nX-User-ID: tester\r\nIdempotency-Key: {marker}\r\n"
+        f"POST /classify/async HTTP/1.1\r\nHost: localhost\r\nX-User-ID: tester\r\nIdempotency-Key: {marker}\r\n"
         f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n"
     )
     with raw_connection(scans.http.base_url) as older:

@@ -78,25 +78,26 @@ STATUS_OF_BAD_FILES = {
 }
 RAW = {
     "100 kB of headers": (
-        b"GET /livez HTTP/1.1\r\nHost: x\r\n" + b"X-Padding: %b\r\n" % (b"x" * 1000) * 100 + b"\r\n",
+        b"GET /livez HTTP/1.1\r\nHost: localhost\r\n" + b"X-Padding: %b\r\n" % (b"x" * 1000) * 100 + b"\r\n",
         431,
     ),
-    "a header of 100 kB": (b"GET /livez HTTP/1.1\r\nHost: x\r\nX-Padding: %b\r\n\r\n" % (b"x" * 100_000), 431),
-    "a URL of 100 kB": (b"GET /%b HTTP/1.1\r\nHost: x\r\n\r\n" % (b"x" * 100_000), 431),
-    "50 MB without an end of a line": (b"GET /livez HTTP/1.1\r\nHost: x\r\nX-Padding: " + b"x" * 50 * MIB, 431),
+    "a header of 100 kB": (b"GET /livez HTTP/1.1\r\nHost: localhost\r\nX-Padding: %b\r\n\r\n" % (b"x" * 100_000), 431),
+    "a URL of 100 kB": (b"GET /%b HTTP/1.1\r\nHost: localhost\r\n\r\n" % (b"x" * 100_000), 431),
+    "50 MB without an end of a line": (b"GET /livez HTTP/1.1\r\nHost: localhost\r\nX-Padding: " + b"x" * 50 * MIB, 431),
     "TLS": (b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03" + bytes(500), 400),
     "text": (b"Dear API,\r\nwhat is this?\r\n\r\n", 400),
-    "bytes in a path": (b"GET /\xff\xfe HTTP/1.1\r\nHost: x\r\n\r\n", 400),
-    "NUL in a header": (b"GET /livez HTTP/1.1\r\nHost: x\r\nX-User-ID: a\x00b\r\n\r\n", 400),
+    "bytes in a path": (b"GET /\xff\xfe HTTP/1.1\r\nHost: localhost\r\n\r\n", 400),
+    "NUL in a path": (b"GET /task/%00/status HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n", 400),
+    "NUL in a header": (b"GET /livez HTTP/1.1\r\nHost: localhost\r\nX-User-ID: a\x00b\r\n\r\n", 400),
     "chunks that are none": (
-        b"POST /classify/async HTTP/1.1\r\nHost: x\r\nX-User-ID: a\r\nContent-Type: application/json\r\n"
+        b"POST /classify/async HTTP/1.1\r\nHost: localhost\r\nX-User-ID: a\r\nContent-Type: application/json\r\n"
         b"Transfer-Encoding: chunked\r\n\r\nnot a length\r\n",
         400,
     ),
 }
-MALFORMED_IDS = ["00000000-0000-4000-8000-000000000000", "not-a-uuid", "%00", "%ff%fe", "..%2f..", "*", "a" * 20_000]
+MALFORMED_IDS = ["00000000-0000-4000-8000-000000000000", "not-a-uuid", "%ff%fe", "..%2f..", "*", "a" * 20_000]
 SLOW_BODY = (
-    b"POST /classify/async HTTP/1.1\r\nHost: x\r\nX-User-ID: slow\r\n"
+    b"POST /classify/async HTTP/1.1\r\nHost: localhost\r\nX-User-ID: slow\r\n"
     b"Content-Type: multipart/form-data; boundary=b\r\nContent-Length: 99999\r\n\r\n--b\r\n"
 )
 
@@ -107,17 +108,11 @@ def memory_stays_bounded(application: Application) -> Iterator[None]:
         yield
 
 
-def accepted_count(scans: Scans) -> float:
-    lines = scans.http.get("/metrics").text.splitlines()
-    [count] = [line.split()[1] for line in lines if line.startswith("scans_accepted_total ")]
-    return float(count)
-
-
 @pytest.fixture(autouse=True)
-def nothing_is_accepted(scans: Scans) -> Iterator[None]:
-    before = accepted_count(scans)
+def nothing_is_accepted(application: Application) -> Iterator[None]:
+    before = application.metric(API, "scans_accepted_total")
     yield
-    assert accepted_count(scans) == before, "the invalid request created a scan"
+    assert application.metric(API, "scans_accepted_total") == before, "the invalid request created a scan"
 
 
 def assert_problem(response: RawResponse, status: int) -> None:
@@ -165,7 +160,7 @@ def test_slow_headers_time_out(scans: Scans) -> None:
     with raw_connection(scans.http.base_url) as opened:
         start = time.monotonic()
         opened.socket.settimeout(0.5)
-        for byte in b"GET /livez HTTP/1.1\r\nHost: x\r\nX-Padding: " + b"x" * 1000:
+        for byte in b"GET /livez HTTP/1.1\r\nHost: localhost\r\nX-Padding: " + b"x" * 1000:
             opened.send(bytes([byte]))
             try:
                 assert_problem(opened.answer(), 408)

@@ -295,7 +295,7 @@ def test_path_variants_do_not_bypass_authentication(gateway: httpx.Client, line:
     with raw_connection(gateway.base_url) as client:
         head = f"{line} HTTP/1.1\r\nHost: x\r\nX-User-ID: minji\r\nContent-Type: application/json\r\n"
         client.send(f"{head}Content-Length: {len(BODY)}\r\n\r\n".encode() + BODY)
-        assert client.answer().status in (400, 401)
+        assert client.answer().status in (400, 401, 404)
 
 
 def test_me_identifies_user_only_by_token(gateway: httpx.Client, issuer: Issuer) -> None:
@@ -303,7 +303,7 @@ def test_me_identifies_user_only_by_token(gateway: httpx.Client, issuer: Issuer)
     assert_refused(gateway.get("/me", headers=other))
     assert_refused(gateway.delete("/me", headers=other))
     assert gateway.get("/me", headers={"Authorization": f"Bearer {issuer.token()}"}).status_code == 200
-    assert gateway.get("/%6de", headers=other).status_code == 400, "an encoded path let the header set the user"
+    assert gateway.get("/%6de", headers=other).status_code in (401, 404), "an encoded path let the header set the user"
 
 
 @pytest.mark.long

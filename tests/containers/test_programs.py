@@ -71,7 +71,9 @@ def test_http_clients_submit_two_scans_with_defaults(
 def test_protocol_upgrade_is_ignored(scans: Scans, protocol: str) -> None:
     """Apache HttpClient, which Spring uses, offers a TLS upgrade with each request."""
     with raw_connection(scans.http.base_url) as opened:
-        opened.send(f"GET /livez HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: {protocol}\r\n\r\n".encode())
+        opened.send(
+            f"GET /livez HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: {protocol}\r\n\r\n".encode()
+        )
         assert opened.answer().status == 200
 
 

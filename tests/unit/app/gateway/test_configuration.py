@@ -11,6 +11,7 @@ import pytest
 
 from app.gateway import __main__ as program
 from app.gateway.fields import status_code_filter
+from app.gateway.hosts import normalize_hosts
 from app.gateway.public import normalize_origins
 
 ISSUER = {"AUTH_ISSUER": "https://issuer.example.com/", "AUTH_AUDIENCE": "eco2"}
@@ -59,8 +60,8 @@ def test_partial_auth_settings_are_rejected(generate_config: Any, half: dict[str
 def test_only_public_read_routes_skip_authentication(generate_config: Any, keys: dict[str, str]) -> None:
     [host] = public_listener(generate_config(**ISSUER, **keys))["route_config"]["virtual_hosts"]
     free = [route["typed_per_filter_config"][CHECK].get("disabled", False) for route in host["routes"]]
-    assert free == [False, False, False, True, True], "the wrong routes skip authentication"
-    changes, about_users = (route["match"] for route in host["routes"][1:3])
+    assert free == [True, False, False, False, True, True], "the wrong routes skip authentication"
+    changes, about_users = (route["match"] for route in host["routes"][2:4])
     [method] = changes["headers"]
     assert (method["string_match"]["safe_regex"]["regex"], method["invert_match"]) == ("GET|HEAD|OPTIONS", True)
     assert about_users == {"path_separated_prefix": "/me"}
@@ -79,7 +80,7 @@ def test_host_header_is_rewritten_to_service_name(generate_config: Any) -> None:
     """A service mesh's sidecar routes by the Host header."""
     manager = public_listener(generate_config(**ISSUER, **KEYS, API_HOST="api.scan.svc", AUTHZ_HOST="authz.auth.svc"))
     [host] = manager["route_config"]["virtual_hosts"]
-    assert {route["route"]["host_rewrite_literal"] for route in host["routes"]} == {"api.scan.svc:8000"}
+    assert {route["route"]["host_rewrite_literal"] for route in host["routes"][1:]} == {"api.scan.svc:8000"}
     [authz] = [
         http_filter["typed_config"]
         for http_filter in manager["http_filters"]
@@ -105,6 +106,17 @@ def test_early_local_replies_have_cors_header(generate_config: Any, status: int)
     assert {"key": "access-control-allow-origin", "value": "*"} in [
         header["header"] for header in first["headers_to_add"]
     ]
+
+
+def test_allowed_hosts_are_normalised() -> None:
+    hosts = [" Scan.Example ", "scan.example", "", "*.example.com", "192.0.2.7", "[2001:DB8::1]"]
+    assert normalize_hosts(hosts) == ("scan.example", "*.example.com", "192.0.2.7", "[2001:db8::1]")
+
+
+@pytest.mark.parametrize("host", ["http://a.example", "a.example:8000", "*example.com", "a.*", "10.0.0.0/8", "é.kr"])
+def test_invalid_allowed_host_is_rejected(generate_config: Any, host: str) -> None:
+    with pytest.raises(SystemExit, match=r"ALLOWED_HOSTS: .* is not a hostname"):
+        generate_config(ALLOWED_HOSTS=f"scan.example,{host}")
 
 
 def test_cors_origins_are_normalised() -> None:
