@@ -82,9 +82,9 @@ async def readyz(services: ServicesOfApp) -> Fine:
     return Fine()
 
 
-@router.get("/metrics", response_class=Response, responses={200: {"content": {"text/plain": {}}}})
+@router.get("/metrics", include_in_schema=False)
 async def metrics(services: ServicesOfApp) -> Response:
-    """Returns the process's metrics in the Prometheus text format."""
+    """Returns the process's metrics in the Prometheus text format. The gateway does not forward this path."""
     STREAMS.set(services.hub.streams)
     try:
         OUTBOX_ENTRIES.set(await services.scans.outbox_length())

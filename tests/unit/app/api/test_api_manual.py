@@ -152,7 +152,8 @@ def test_api_reference_matches_openapi(api: Api) -> None:
 
 def problems() -> Iterator[tuple[str, str]]:
     """Yields the status and name of each problem in the source. The status is empty if it is set elsewhere."""
-    for mapper in build_local_replies(checks_tokens=True, cross_origin=False)["mappers"]:
+    replies = (build_local_replies(checks_tokens=on, cross_origin=False, hosts_setting="") for on in (True, False))
+    for mapper in (mapper for reply in replies for mapper in reply["mappers"]):
         if document := mapper["body_format_override"].get("json_format"):
             yield str(document["status"]), document["type"].rpartition(":")[2]
     for file in (ROOT / "app" / "api").glob("*.py"):
