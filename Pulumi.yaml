@@ -1061,10 +1061,11 @@ config:
       treated as a secret.
   imageUrlDownloader:
     type: string
-    default: auto
+    default: ""
     description: >-
-      Who downloads a scan's `image_url` for an external model. `worker` also lets the scan workers connect to port 443
-      of public addresses. `model` passes the URL on. `auto` uses the workers if their NetworkPolicy already allows it.
+      Who downloads a scan's `image_url`. `worker` lets the scan workers connect to port 443 of public addresses.
+      `model` passes the URL on, and `none` accepts only uploads. Empty means `worker`, or `none` if `modelCidrs`
+      restricts the workers' access to an external model.
   modelReplicas:
     type: integer
     default: 1

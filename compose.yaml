@@ -46,6 +46,7 @@ services:
       RABBITMQ_USERNAME: scan-api
       RABBITMQ_PASSWORD: ${RABBITMQ_PASSWORD_SCAN_API}
       CHARACTER_HOST: character
+      IMAGE_URL_DOWNLOADER: &downloader ${IMAGE_URL_DOWNLOADER:-worker}
       # With MODEL_BASE_URL, `make run` sets MODEL to stand-in, so the page offers its question field.
       MODEL_KIND: ${MODEL:-builtin}
       MODEL_TIMEOUT_SECONDS: &model-timeout ${MODEL_TIMEOUT_SECONDS:-60}
@@ -79,7 +80,7 @@ services:
       MODEL_TIMEOUT_SECONDS: *model-timeout
       MODEL_REQUEST_FIELDS: ${MODEL_REQUEST_FIELDS:-}
       WORKER_CONCURRENCY: ${WORKER_CONCURRENCY:-500}
-      IMAGE_URL_DOWNLOADER: ${IMAGE_URL_DOWNLOADER:-auto}
+      IMAGE_URL_DOWNLOADER: *downloader
     # Docker Engine on Linux has no name of its own for this machine.
     extra_hosts: ["${WORKER_EXTRA_HOST:-host.docker.internal:host-gateway}"]
     # This is a minute longer than a model call, or 90 s by default.

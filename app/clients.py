@@ -46,9 +46,7 @@ class Models(NamedTuple):
     client: "ModelClient"
     vision: str
     answer: str
-    downloader: ImageDownloader = ImageDownloader.MODEL
-    origin: str = ""
-    """The scheme and host of the API."""
+    downloader: ImageDownloader
 
 
 @cache
@@ -63,13 +61,7 @@ def models() -> Models:
         request_fields=settings.model_request_fields,
     )
     atexit.register(client.close)
-    return Models(
-        client,
-        vision=settings.model_vision,
-        answer=settings.model_answer,
-        downloader=settings.image_url_downloader,
-        origin=f"{settings.model_base_url.scheme}://{settings.model_base_url.host}",
-    )
+    return Models(client, settings.model_vision, settings.model_answer, settings.image_url_downloader)
 
 
 @cache

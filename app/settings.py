@@ -24,9 +24,6 @@ from app.topology import VHOST, model_timeout
 
 Port = Annotated[int, Field(ge=1, le=65535)]
 
-_COMPOSE_MODEL_URL = "http://model:8000/v1"
-"""The service in compose.yaml: the built-in model, which downloads safely, or the stand-in, which downloads nothing."""
-
 _TRIMMED_CHARACTERS = string.whitespace + "\ufeff\u200b\u00a0\u3000\"'“”‘’"
 """Characters that files, shells and clipboards tend to leave around a value."""
 
@@ -93,10 +90,19 @@ class ImageDownloader(StrEnum):
 
     WORKER = "worker"
     """scan-worker downloads it, and the model never sees a URL."""
-    AUTO = "auto"
-    """Like ``WORKER``, but a model at a public address gets the URLs that scan-worker cannot download."""
     MODEL = "model"
     """The model gets the URL."""
+    NONE = "none"
+    """Only uploaded photos are accepted."""
+
+
+def _check_downloader(value: object) -> object:
+    if value not in list(ImageDownloader):
+        raise ValueError(f"IMAGE_URL_DOWNLOADER must be worker, model or none (got {value!r}). Unset it to use worker")
+    return value
+
+
+Downloader = Annotated[ImageDownloader, BeforeValidator(_check_downloader)]
 
 
 class ProcessSettings(Environment):
@@ -202,6 +208,8 @@ class ApiSettings(Settings, WebhookSettings):
     streams_max: PositiveInt = 2000
     """The maximum number of open event streams per process."""
 
+    image_url_downloader: Downloader = ImageDownloader.WORKER
+
 
 class WorkerSettings(BrokerSettings):
     """The settings that all Celery workers share."""
@@ -233,8 +241,7 @@ class ScanWorkerSettings(WorkerSettings, Settings):
         dict[str, Any], NoDecode, BeforeValidator(_parse_request_fields), Field(default_factory=dict, repr=False)
     ]
     """A JSON object whose fields are added to each request. The value null removes a field."""
-    image_url_downloader: ImageDownloader = ImageDownloader.MODEL
-    """Only the deployment knows whether the worker may reach the internet, so the default assumes that it may not."""
+    image_url_downloader: Downloader = ImageDownloader.WORKER
 
     worker_concurrency: PositiveInt = 500
     """The default is high because almost all threads only wait for the model."""
@@ -248,12 +255,6 @@ class ScanWorkerSettings(WorkerSettings, Settings):
     def _extend_shutdown(self) -> Self:
         if "shutdown_seconds" not in self.model_fields_set:
             self.shutdown_seconds += self.extra_model_seconds
-        return self
-
-    @model_validator(mode="after")
-    def _leave_downloads_to_own_model(self) -> Self:
-        if self.image_url_downloader is ImageDownloader.AUTO and str(self.model_base_url) == _COMPOSE_MODEL_URL:
-            self.image_url_downloader = ImageDownloader.MODEL
         return self
 
 

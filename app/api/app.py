@@ -27,7 +27,7 @@ from app.messaging.broker import broker_connection
 from app.messaging.publishing import Publisher
 from app.messaging.start_checks import check_application
 from app.runtime.startup import freeze_gc
-from app.settings import ApiSettings
+from app.settings import ApiSettings, ImageDownloader
 from app.state.connection import connect_async, connect_redis
 from app.state.ending import EndingStore
 from app.state.erasure import ErasureStore
@@ -85,7 +85,7 @@ def _make_lifespan(settings: ApiSettings) -> Callable[[FastAPI], Any]:
         )
         services = Services(
             scans=scans,
-            uploads=Uploads(),
+            uploads=Uploads(accepts_urls=settings.image_url_downloader is not ImageDownloader.NONE),
             hub=Hub(waiting, streams_max=settings.streams_max),
             memory=MemoryWatch(scans, share=settings.redis_memory_share),
             users=UsersClient(settings.character_host, settings.character_port),

@@ -47,7 +47,7 @@ _BACKLOG_THRESHOLD_SECONDS = WAIT_SECONDS / 2
 
 
 class ScanByAddress(BaseModel):
-    """A scan of a picture on the web. The model downloads it."""
+    """A scan of a picture on the web."""
 
     model_config = ConfigDict(extra="forbid")
 
@@ -86,7 +86,8 @@ DOCUMENTED_BODY: dict[str, Any] = {
 class Uploads:
     """Reads scan requests, with a limit on concurrent photos."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, accepts_urls: bool = True) -> None:
+        self._accepts_urls = accepts_urls
         self._decoders = DecoderPool(WAIT_SECONDS)
         # Each photo has a thread, so that only the pool decides how long it waits.
         self._threads = ThreadPoolExecutor(_PHOTOS_MAX, thread_name_prefix="photo")
@@ -108,6 +109,9 @@ class Uploads:
         """
         match request.headers.get("content-type", "").partition(";")[0].strip().lower():
             case "application/json":
+                if not self._accepts_urls:
+                    detail = "This server does not download an image_url. Upload the photo as a form instead."
+                    raise Problem(HTTPStatus.UNPROCESSABLE_ENTITY, "image-url-refused", detail)
                 return await _read_json(request, user, language)
             case "multipart/form-data":
                 if self._decoders.backlog_seconds() > _BACKLOG_THRESHOLD_SECONDS:

@@ -27,10 +27,6 @@ class DownloadFailed(Exception):
         self.may_pass = may_pass
 
 
-class DownloadBlocked(DownloadFailed):
-    """The download may succeed from another network, or with other limits."""
-
-
 async def download_public_url(url: str) -> bytes:
     """Returns the content of a public HTTPS URL. Raises ``DownloadFailed``."""
     try:
@@ -42,16 +38,15 @@ async def download_public_url(url: str) -> bytes:
         ):
             return await _follow_redirects(session, url)
     except AddressRefused as error:
-        # A public hostname can have a private address only in this network, as with a VPC endpoint for S3.
-        raise DownloadBlocked(f"The picture's address {error}.") from error
+        raise DownloadFailed(f"The picture's address {error}.") from error
     except ClientSSLError as error:
-        raise DownloadBlocked("The picture's server has no valid TLS certificate.") from error
+        raise DownloadFailed("The picture's server has no valid TLS certificate.") from error
     except ValueError as error:
         raise DownloadFailed("The picture's address is not a URL.") from error
     except TimeoutError as error:
-        raise DownloadBlocked(f"The picture was not downloaded within {_SECONDS} s.", may_pass=True) from error
+        raise DownloadFailed(f"The picture was not downloaded within {_SECONDS} s.", may_pass=True) from error
     except ClientError as error:
-        raise DownloadBlocked(f"The picture's server failed: {type(error).__name__}.", may_pass=True) from error
+        raise DownloadFailed(f"The picture's server failed: {type(error).__name__}.", may_pass=True) from error
 
 
 async def _follow_redirects(session: ClientSession, url: str) -> bytes:
@@ -61,7 +56,7 @@ async def _follow_redirects(session: ClientSession, url: str) -> bytes:
                 return await _read_body(response)
             # Some servers send unescaped spaces, and browsers accept them.
             url = urljoin(url, response.headers["Location"].replace(" ", "%20"))
-    raise DownloadBlocked(f"The picture's address redirects more than {_REDIRECTS} times.")
+    raise DownloadFailed(f"The picture's address redirects more than {_REDIRECTS} times.")
 
 
 def _parse_public_url(url: str) -> URL:
@@ -74,12 +69,10 @@ def _parse_public_url(url: str) -> URL:
 async def _read_body(response: ClientResponse) -> bytes:
     if response.status != HTTPStatus.OK:
         may_pass = response.status >= 500 or response.status == HTTPStatus.TOO_MANY_REQUESTS
-        # Any other status may depend on the client's address or user agent.
-        failure = DownloadFailed if response.status in (HTTPStatus.NOT_FOUND, HTTPStatus.GONE) else DownloadBlocked
-        raise failure(f"The picture's server answered with status {response.status}.", may_pass=may_pass)
+        raise DownloadFailed(f"The picture's server answered with status {response.status}.", may_pass=may_pass)
     content = bytearray()
     async for chunk in response.content.iter_any():
         content += chunk
         if max(len(content), response.content_length or 0) > _BYTES:
-            raise DownloadBlocked(f"The picture is larger than {_BYTES:,} bytes.")
+            raise DownloadFailed(f"The picture is larger than {_BYTES:,} bytes.")
     return bytes(content)

@@ -4,16 +4,12 @@ Some model servers refuse URLs. Others follow a URL's redirects into the private
 """
 
 import asyncio
-import socket
 import threading
 from io import BytesIO
-from ipaddress import ip_address
-from urllib.request import getproxies
 
 from app.domain.problem import Problem
 from app.model_client.errors import RETRY, Action, Cause, Decision
-from app.network.addresses import AddressRefused, check_url, is_allowed
-from app.photos.download import DownloadBlocked, DownloadFailed, download_public_url
+from app.photos.download import DownloadFailed, download_public_url
 from app.photos.pool import DecoderPool, DecodersBusy
 from app.state.record import Reason
 from app.steps.running import StepFailed
@@ -26,11 +22,8 @@ _DECODERS = DecoderPool(_SLOT_SECONDS)
 _HOLD = Decision(Action.HOLD, Cause.BUSY, _SLOT_SECONDS)
 
 
-def download_photo(url: str, fallback_model: str | None) -> bytes | None:
-    """Returns the picture as a small JPEG without metadata. Raises ``StepFailed``.
-
-    Returns None if the download is blocked here, and the model at the origin ``fallback_model`` may try it instead.
-    """
+def download_photo(url: str) -> bytes:
+    """Returns the picture as a small JPEG without metadata. Raises ``StepFailed``."""
     if not _SLOTS.acquire(timeout=_SLOT_SECONDS):
         raise StepFailed(Reason.MODEL_UNAVAILABLE, "too many pictures are being downloaded", _HOLD)
     try:
@@ -39,8 +32,6 @@ def download_photo(url: str, fallback_model: str | None) -> bytes | None:
     except DecodersBusy:
         raise StepFailed(Reason.MODEL_UNAVAILABLE, "too many pictures are being decoded", _HOLD) from None
     except DownloadFailed as failure:
-        if isinstance(failure, DownloadBlocked) and fallback_model and _is_public_server(fallback_model):
-            return None
         if failure.may_pass:
             raise StepFailed(Reason.MODEL_UNAVAILABLE, str(failure), RETRY) from None
         raise StepFailed(Reason.MODEL_REJECTED, str(failure)) from None
@@ -48,15 +39,3 @@ def download_photo(url: str, fallback_model: str | None) -> bytes | None:
         raise StepFailed(Reason.MODEL_REJECTED, problem.detail) from None
     finally:
         _SLOTS.release()
-
-
-def _is_public_server(origin: str) -> bool:
-    """Returns whether the server looks like a hosted provider, which is outside of our private network."""
-    try:
-        host = (check_url(origin).host or "").strip("[]")
-        return all(is_allowed(ip_address(address[0]), private=()) for *_, address in socket.getaddrinfo(host, None))
-    except AddressRefused:
-        return False
-    except OSError:
-        # Behind a proxy, often only the proxy can resolve public names.
-        return "https" in getproxies()

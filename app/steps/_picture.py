@@ -15,14 +15,15 @@ def picture_url(inputs: StepInput) -> str:
         return _encode_data_url(inputs.photo)
     if inputs.image_url is None:
         raise StepFailed(Reason.INPUT_EXPIRED, "the photo has expired")
-    models = clients.models()
-    if models.downloader is ImageDownloader.MODEL:
+    downloader = clients.models().downloader
+    if downloader is ImageDownloader.MODEL:
         return inputs.image_url
+    if downloader is ImageDownloader.NONE:
+        raise StepFailed(Reason.MODEL_REJECTED, "IMAGE_URL_DOWNLOADER is none, so only uploaded photos can be scanned")
     # Loading aiohttp would slow the start of workers that get only uploads.
     from app.steps._download import download_photo
 
-    photo = download_photo(inputs.image_url, models.origin if models.downloader is ImageDownloader.AUTO else None)
-    return inputs.image_url if photo is None else _encode_data_url(photo)
+    return _encode_data_url(download_photo(inputs.image_url))
 
 
 def _encode_data_url(jpeg: bytes) -> str:

@@ -234,6 +234,13 @@ def _check_request_fields(name: str, text: str) -> None:
         raise SettingsError(f"{name} must not set model, messages or stream.")
 
 
+def _check_downloader(name: str, value: str) -> None:
+    if value not in ("", "worker", "model", "none"):
+        raise SettingsError(
+            f"{name} must be worker, model or none (got {value!r}). To use the default, run: pulumi config rm {name}"
+        )
+
+
 @dataclass(frozen=True, kw_only=True)
 class Model(Replicated):
     """The URL, key and names configure an external model. Replicas, threads and resources are for the built-in one."""
@@ -247,7 +254,7 @@ class Model(Replicated):
     answer: Annotated[str, Key("modelAnswer")]
     timeout_seconds: Annotated[int, Key("modelTimeoutSeconds", at_least(1))] = 60
     request_fields: Annotated[str, Key("modelRequestFields", _check_request_fields)] = ""
-    downloader: Annotated[str, Key("imageUrlDownloader", one_of("auto", "worker", "model"))] = "auto"
+    downloader: Annotated[str, Key("imageUrlDownloader", _check_downloader)] = ""
     replicas: Annotated[int, Key("modelReplicas", at_least(1))] = 1
     threads: Annotated[int, Key("modelThreads", at_least(1))] = 1
     cpu_request: Annotated[str, Key("modelCpuRequest", quantity)] = "500m"

@@ -221,17 +221,18 @@ def _store_flows(network: Network, postgres_host: str, *, own_redis: bool, own_p
 
 
 def _list_model_flows(network: Network, model: Model) -> Iterator[Flow]:
-    """Yields the model's connections. The built-in model needs the internet to download photos submitted by URL."""
-    clients = _clients_of(topology.Server.MODEL)
-    if model.is_builtin:
-        for client in clients:
+    """Yields the connections to the model, and those that download an ``image_url``."""
+    outside = cidrs("modelCidrs", network.model_cidrs)
+    for client in _clients_of(topology.Server.MODEL):
+        if model.is_builtin:
             yield Flow(client, _BUILTIN_MODEL, (_builtin_model.HTTP.number,))
+        else:
+            yield _flow_to_url(client, model.base_url, outside, network.model_pod_port)
+    is_restricted = not model.is_builtin and ANYWHERE not in outside
+    if model.downloader == "worker" or not (model.downloader or is_restricted):
+        yield Flow(SCAN_WORKER, INTERNET, (443,))
+    elif model.downloader == "model" and model.is_builtin:
         yield Flow(_BUILTIN_MODEL, INTERNET, (443,))
-    else:
-        for client in clients:
-            yield _flow_to_url(client, model.base_url, cidrs("modelCidrs", network.model_cidrs), network.model_pod_port)
-        if model.downloader == "worker":
-            yield Flow(SCAN_WORKER, INTERNET, (443,))
 
 
 def _can_worker_reach_internet(rows: Iterable[Flow]) -> bool:

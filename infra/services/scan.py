@@ -51,7 +51,7 @@ class ScanArgs(OnPlatform):
     """If None, clients or the cluster's gateway call the API pods directly."""
     on_aws: bool = False
     """Whether a load balancer gets the AWS annotations."""
-    worker_reaches_internet: bool = False
+    worker_reaches_internet: bool = True
     """Whether the workers may connect to port 443 of any public address, and so can download an ``image_url``."""
 
 
@@ -141,6 +141,7 @@ def api_args(args: ScanArgs) -> AppServiceArgs:
             *redis_env(args.platform),
             *plain_env(about_users | limits),
             *plain_env({"MODEL_KIND": "builtin"} if args.model.is_builtin else {}),
+            *plain_env({"IMAGE_URL_DOWNLOADER": "none"} if _choose_downloader(args) == "none" else {}),
             *_timeout_env(args.model),
             *state_env(args.api),
             *(webhooks_env(webhooks) if webhooks else []),
@@ -149,7 +150,8 @@ def api_args(args: ScanArgs) -> AppServiceArgs:
         port=HTTP,
         lives_on=HEALTH,
         rollout=KEEP_ALL,
-        probes=SERVER,
+        # On the health port, /readyz checks the photo decoder, and not Redis.
+        probes=replace(SERVER, readiness="/readyz"),
         exposure=public(args, HTTP)
         if args.gateway is None
         else Exposure(
@@ -175,7 +177,8 @@ def worker_args(args: ScanArgs) -> AppServiceArgs:
             *redis_env(args.platform),
             *model_env(args.model, args.namespace, high_availability=args.platform.high_availability),
             *_timeout_env(args.model),
-            *_external_model_env(args),
+            *_request_fields_env(args.model),
+            *plain_env({"IMAGE_URL_DOWNLOADER": _choose_downloader(args)}),
             *concurrency,
             *state_env(args.api),
         ],
@@ -190,16 +193,13 @@ def _timeout_env(model: Model) -> list[EnvVarArgs]:
     return plain_env({} if is_default else {"MODEL_TIMEOUT_SECONDS": str(model.timeout_seconds)})
 
 
-def _external_model_env(args: ScanArgs) -> list[EnvVarArgs]:
-    """Returns the variables that differ from the worker's defaults, by which the model downloads an ``image_url``."""
-    model = args.model
-    if model.is_builtin:
-        return []
-    downloads = model.downloader == "worker" or (model.downloader == "auto" and args.worker_reaches_internet)
-    return [
-        *plain_env({"MODEL_REQUEST_FIELDS": model.request_fields} if model.request_fields else {}),
-        *plain_env({"IMAGE_URL_DOWNLOADER": model.downloader} if downloads else {}),
-    ]
+def _request_fields_env(model: Model) -> list[EnvVarArgs]:
+    fields = "" if model.is_builtin else model.request_fields
+    return plain_env({"MODEL_REQUEST_FIELDS": fields} if fields else {})
+
+
+def _choose_downloader(args: ScanArgs) -> str:
+    return args.model.downloader or ("worker" if args.worker_reaches_internet else "none")
 
 
 def model_env(model: Model, namespace: str = namespaces.SCAN, *, high_availability: bool = False) -> list[EnvVarArgs]:

@@ -21,6 +21,8 @@ OTHER_RELEASES = {"topologyOperatorImage": TOPOLOGY_OPERATOR_NEXT, "postgresOper
 
 _PLAIN_VALUES = {
     "modelBaseUrl": "http://model.model.svc.cluster.local:8000/v1",
+    # The lab has no public servers to download from. The stand-in classifies an image_url by its name.
+    "imageUrlDownloader": "model",
     "storageClass": "gp3",
     # Include the Service's address, because policies may be checked before it is translated (lab/netpol).
     "kubernetesApiCidrs": f"{NODES['dev'][0].address}/32,{API_SERVICE_ADDRESS}/32",

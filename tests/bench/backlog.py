@@ -67,7 +67,7 @@ def measure_new_worker(application: Application) -> Figures:
 def _run_worker(application: Application) -> Iterator[int]:
     """Runs a scan-worker on this machine, and yields its process ID once it is ready."""
     port = next(application.spare_ports)
-    variables = application.local_variables(WORKER) | {"METRICS_PORT": str(port), "IMAGE_URL_DOWNLOADER": "model"}
+    variables = application.local_variables(WORKER) | {"METRICS_PORT": str(port)}
     command = [sys.executable, "-m", "app.worker", "scan"]
     with (
         httpx.Client(base_url=f"http://127.0.0.1:{port}") as http,

@@ -137,6 +137,8 @@ class Application:
         engine = find_engine(replace(Checkout.locate_current(), called_in=folder))
         port_variables = {name: str(self._ports[port]) for port, name in IN_COMPOSE_FILE.items()}
         port_variables |= {project.NAME: name, "EVENT_BUS": event_bus, "MODEL": variables.STAND_IN}
+        # The tests' image URLs lead nowhere. The stand-in classifies them by their names.
+        port_variables["IMAGE_URL_DOWNLOADER"] = "model"
         self._compose = replace(
             engine,
             command=(*engine.command, f"--file={self._override}"),
@@ -211,7 +213,7 @@ class Application:
             "REDIS_PASSWORD": self._variables["REDIS_PASSWORD"],
             "CHARACTER_PORT": str(self.port(CHARACTER, 50051)),
             "MODEL_BASE_URL": f"{self.url('model', 8000)}/v1",
-            "EVENT_BUS": self._compose.environment["EVENT_BUS"],
+            **{name: self._compose.environment[name] for name in ("EVENT_BUS", "IMAGE_URL_DOWNLOADER")},
         }
 
     @cached_property

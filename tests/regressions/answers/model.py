@@ -14,6 +14,7 @@ from prometheus_client import REGISTRY
 
 from app import clients
 from app.model_client.chat import ModelClient
+from app.settings import ImageDownloader
 from app.state.record import FinishResult, Step
 from app.state.steps import Lease, StepInput
 from app.steps import running
@@ -82,7 +83,7 @@ def answer(status, body, retry_after, has_url):
     with closing(
         ModelClient(base_url=f"http://127.0.0.1:{server.server_port}", api_key="", timeout_seconds=60)
     ) as client:
-        clients.models = lambda: clients.Models(client, "model", "model")
+        clients.models = lambda: clients.Models(client, "model", "model", ImageDownloader.MODEL)
         while not store.has_failed and store.seconds < OUTAGE_SECONDS:
             attempt(store)
         has_alarm = any(sample.value for sample in ALARM.collect()[0].samples)

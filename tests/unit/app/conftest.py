@@ -23,7 +23,7 @@ from app.celery import app as celery_app
 from app.character import character_pb2
 from app.messaging.publishing import Publisher
 from app.model_client.chat import AnswerForm, Message
-from app.settings import ApiSettings
+from app.settings import ApiSettings, ImageDownloader
 from app.state.record import FinishResult, Record, Status, Step
 from app.state.scans import KeyReused, NewScan, UserLimits
 from app.state.steps import Change, Lease, LeaseResult, StepInput
@@ -82,7 +82,7 @@ class FakeModel:
 
 def run_with_model(work: Work, model: Any, inputs: StepInput, scan_id: str = "id") -> StepOutcome:
     """Runs a step's work with ``model`` as its client."""
-    with patch.object(clients, "models", lambda: clients.Models(model, vision="eyes", answer="mouth")):
+    with patch.object(clients, "models", lambda: clients.Models(model, "eyes", "mouth", ImageDownloader.MODEL)):
         return work(scan_id, inputs)
 
 

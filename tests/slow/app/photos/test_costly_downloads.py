@@ -12,6 +12,6 @@ from tests.unit.app.photos.test_download import site  # noqa: F401
 @linux_only
 def test_download_beyond_memory_limit_fails_only_its_scan(site):  # noqa: F811
     with pytest.raises(StepFailed, match="MB of memory") as failure:
-        download_photo(f"{site}/costly", None)
+        download_photo(f"{site}/costly")
     assert failure.value.reason == Reason.MODEL_REJECTED
-    assert download_photo(f"{site}/photo", None)
+    assert download_photo(f"{site}/photo")

@@ -67,7 +67,7 @@ def test_workers_depend_on_model_and_need_no_key(builtin: Recording) -> None:
     assert builtin.one("Service", NAME) in builtin.dependencies_of(builtin.one("Deployment", "scan-worker"))
 
 
-def test_model_admits_only_workers_and_takes_over_their_egress(builtin: Recording) -> None:
+def test_model_admits_only_workers_and_leaves_downloads_to_them(builtin: Recording) -> None:
     policy = builtin.one("NetworkPolicy", NAME).spec
     clients = {
         (peer["podSelector"]["matchLabels"]["app.kubernetes.io/component"], port["port"])
@@ -76,9 +76,12 @@ def test_model_admits_only_workers_and_takes_over_their_egress(builtin: Recordin
         for port in rule["ports"]
     }
     assert clients == {("scan-worker", 8000), ("prometheus", 9000)}
-    of_webhooks = builtin.one("NetworkPolicy", "webhook-worker").spec["egress"]
-    assert policy["egress"] == [rule for rule in of_webhooks if "ipBlock" in rule["to"][0]]
-    assert "ipBlock" not in str(builtin.one("NetworkPolicy", "scan-worker").spec)
+    assert "egress" not in policy
+    of_webhooks, of_scans = (
+        [rule for rule in builtin.one("NetworkPolicy", name).spec["egress"] if "ipBlock" in rule["to"][0]]
+        for name in ("webhook-worker", "scan-worker")
+    )
+    assert of_scans == of_webhooks != []
 
 
 def test_builtin_model_passes_mandatory_policies() -> None:

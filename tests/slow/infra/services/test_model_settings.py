@@ -9,11 +9,15 @@ from app._topology import model_timeout
 from app.definitions import build_broker_definitions
 from infra.config import settings
 from infra.library.checks import SettingsError
+from infra.library.kubernetes.flows import INTERNET
 from infra.library.rabbitmq.cluster import CONSUMER_TIMEOUT_MS
-from infra.services.flows import _can_worker_reach_internet, flows
+from infra.services import _builtin_model
+from infra.services.flows import _PODS, WEBHOOK_WORKER, flows
+from tests.slow.infra.services.test_builtin_model import BUILTIN
 from tests.unit.conftest import Recording, record, run_stack, stack_config
 
 OLLAMA = "http://ollama.ai.svc:11434/v1"
+RESTRICTED = {"modelCidrs": "203.0.113.0/24"}
 STEP_QUEUES = [task.queue for task in topology.SCAN_TASKS]
 
 
@@ -41,7 +45,7 @@ def test_long_timeout_extends_all_that_depends_on_it() -> None:
     worker = environment(stack, "scan-worker")
     assert worker["MODEL_TIMEOUT_SECONDS"] == environment(stack, "scan-api")["MODEL_TIMEOUT_SECONDS"] == "900"
     assert worker["MODEL_REQUEST_FIELDS"] == '{"top_p": 0.5}'
-    assert "IMAGE_URL_DOWNLOADER" not in worker, "the NetworkPolicy would block the worker's downloads"
+    assert worker["IMAGE_URL_DOWNLOADER"] == "worker"
     assert pod(stack, "scan-worker")["terminationGracePeriodSeconds"] == 930
     assert consumer_timeouts(stack) == dict.fromkeys(STEP_QUEUES, len(STEP_QUEUES) * 960_000)
     in_compose = build_broker_definitions({}, 900)["policies"]
@@ -54,20 +58,34 @@ def test_default_timeout_changes_no_policy_or_grace_period(dev: Recording) -> No
 
 
 @pytest.mark.parametrize(
-    ("overlay", "reaches"),
+    ("overlay", "downloaders"),
     [
-        ({}, True),
-        ({"modelCidrs": "203.0.113.0/24"}, False),
-        ({"modelBaseUrl": "http://gpu.example:11434/v1"}, False),
-        ({"modelBaseUrl": "https://vllm.ai.svc/v1"}, False),
-        ({"modelBaseUrl": OLLAMA, "imageUrlDownloader": "worker"}, True),
+        ({}, ["scan-worker"]),
+        ({"modelBaseUrl": OLLAMA}, ["scan-worker"]),
+        (BUILTIN, ["scan-worker"]),
+        (BUILTIN | {"imageUrlDownloader": "model"}, [_builtin_model.SERVICE]),
+        ({"modelBaseUrl": OLLAMA, "imageUrlDownloader": "model"}, []),
+        ({"modelBaseUrl": OLLAMA, "imageUrlDownloader": "none"}, []),
+        (RESTRICTED, []),
+        (RESTRICTED | {"imageUrlDownloader": "worker"}, ["scan-worker"]),
     ],
 )
-def test_worker_gets_new_access_to_the_internet_only_on_request(overlay: dict[str, str], reaches: bool) -> None:
+def test_only_the_downloader_may_reach_public_addresses(overlay: dict[str, str], downloaders: list[str]) -> None:
     config = load_settings(**overlay)
     options: dict[str, Any] = dict.fromkeys(("own_redis", "own_postgres", "own_prometheus"), True)
     rows = flows(config.network, config.model, config.tracing, amqp_port=5672, keda=False, **options)
-    assert _can_worker_reach_internet(rows) is reaches
+    clients = [row.client for row in rows if row.server == INTERNET and row.client != WEBHOOK_WORKER]
+    assert clients == [_PODS[name] for name in downloaders]
+
+
+def test_workers_with_restricted_egress_get_no_image_urls() -> None:
+    stack = run_stack("dev", **RESTRICTED)
+    assert {environment(stack, name)["IMAGE_URL_DOWNLOADER"] for name in ("scan-api", "scan-worker")} == {"none"}
+
+
+def test_unknown_downloader_is_rejected() -> None:
+    with pytest.raises(SettingsError, match=r"got 'auto'.*pulumi config rm .*imageUrlDownloader"):
+        load_settings(imageUrlDownloader="auto")
 
 
 @pytest.mark.parametrize("text", ["temperature=0", "[]", '{"stream": true}'])

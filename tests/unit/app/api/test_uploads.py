@@ -3,12 +3,14 @@
 import asyncio
 import threading
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from typing import Any
 
 import httpx
 import pytest
 
 from app.api import shedding, uploads
+from app.api.services import get_services
 from app.photos._decoder import Decoder
 from tests.unit.app.conftest import Api
 
@@ -45,6 +47,15 @@ def test_overloaded_decoders_return_429(api: Api, monkeypatch: pytest.MonkeyPatc
             assert (await first).status_code == 422
 
     asyncio.run(asyncio.wait_for(act(), 60))
+
+
+def test_image_url_is_refused_if_nothing_downloads_it(api: Api) -> None:
+    app: Any = api.client.app
+    services = replace(app.dependency_overrides[get_services](), uploads=uploads.Uploads(accepts_urls=False))
+    app.dependency_overrides[get_services] = lambda: services
+    response = api.post(json={"image_url": "https://example.com/can.jpg"})
+    assert response.status_code == 422
+    assert "Upload the photo" in response.json()["detail"]
 
 
 class SlowDecoders:

@@ -20,6 +20,7 @@ from app.model_client.errors import Action
 from app.photos.download import DownloadFailed
 from app.photos.pictures import prepare_photo
 from app.rules.advice import Guess, advice_for_item
+from app.settings import ImageDownloader
 from app.state.record import Reason, Step
 from app.steps.chain import classify_photo, write_answer
 from app.steps.running import StepFailed, must_probe
@@ -87,7 +88,7 @@ def scan(url, monkeypatch):
 
     client = ModelClient(base_url=url, api_key="", timeout_seconds=60)
     # Several threads may call ``run``, so it must not patch anything itself.
-    monkeypatch.setattr(clients, "models", lambda: clients.Models(client, vision="eyes", answer="mouth"))
+    monkeypatch.setattr(clients, "models", lambda: clients.Models(client, "eyes", "mouth", ImageDownloader.MODEL))
     yield run
     client.close()
 

@@ -365,10 +365,14 @@ def test_invalid_request_fields_are_rejected(configure: Configure, text: str) ->
         configure(MODEL_REQUEST_FIELDS=text)
 
 
-def test_defaults_of_compose_download_only_for_a_language_model(configure: Configure) -> None:
-    settings = configure(MODEL_REQUEST_FIELDS="", IMAGE_URL_DOWNLOADER="auto")
-    assert (settings.model_request_fields, settings.image_url_downloader) == ({}, "auto")
-    assert configure(MODEL_BASE_URL="http://model:8000/v1").image_url_downloader == "model"
+def test_worker_downloads_by_default(configure: Configure) -> None:
+    settings = configure(MODEL_REQUEST_FIELDS="")
+    assert (settings.model_request_fields, settings.image_url_downloader) == ({}, "worker")
+
+
+def test_unknown_downloader_is_rejected(configure: Configure) -> None:
+    with pytest.raises(ValidationError, match=r"worker, model or none .got 'auto'.\. Unset it"):
+        configure(IMAGE_URL_DOWNLOADER="auto")
 
 
 @pytest.mark.parametrize(("timeout", "shutdown", "lease"), [("1", 80, 120), ("60", 80, 120), ("600", 620, 1200)])

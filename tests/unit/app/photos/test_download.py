@@ -132,10 +132,10 @@ def test_slow_or_failing_server_is_retryable(site, monkeypatch, path):
 
 @pytest.fixture
 def sent_to_model(monkeypatch):
-    """Returns a function that returns what a model at ``origin`` gets for a scan's URL."""
+    """Returns a function that returns what the model gets for a scan's URL."""
 
-    def prepare(url, downloader=ImageDownloader.AUTO, origin="https://photos.example"):
-        monkeypatch.setattr(clients, "models", lambda: clients.Models(None, "", "", downloader, origin))
+    def prepare(url, downloader=ImageDownloader.WORKER):
+        monkeypatch.setattr(clients, "models", lambda: clients.Models(None, "", "", downloader))
         return picture_url(StepInput(user="u", image_url=url, outputs={}))
 
     return prepare
@@ -154,40 +154,23 @@ def test_scan_is_held_while_decoders_are_busy(site, sent_to_model, monkeypatch):
     assert failure.value.decision.action is Action.HOLD
 
 
-@pytest.mark.parametrize("path", ["/to?https://127.0.0.2/", "/status?404", "/text"])
+@pytest.mark.parametrize(
+    "path", ["/to?https://127.0.0.2/", "/to?https://inside.example/", "/to", "/status?403", "/status?404", "/text"]
+)
 def test_worker_passes_on_no_private_or_unusable_url(site, sent_to_model, path):
     with pytest.raises(StepFailed) as failure:
         sent_to_model(site + path)
     assert (failure.value.reason, failure.value.decision) == (Reason.MODEL_REJECTED, FAIL)
 
 
-@pytest.mark.parametrize(
-    "url", ["https://inside.example/", "{site}/to?https://inside.example/", "{site}/status?403", "{site}/to"]
-)
-def test_only_a_hosted_model_gets_a_url_that_is_closed_to_the_worker(site, sent_to_model, url):
-    url = url.format(site=site)
-    assert sent_to_model(url) == url
-    for deployment in ({"origin": "https://inside.example"}, {"downloader": ImageDownloader.WORKER}):
-        with pytest.raises(StepFailed, match="model_rejected"):
-            sent_to_model(url, **deployment)
-
-
-def test_hosted_model_gets_the_url_that_the_worker_cannot_download(site, sent_to_model, monkeypatch):
-    monkeypatch.setattr(module, "_SECONDS", 0.3)
-    assert sent_to_model(f"{site}/slow") == f"{site}/slow"
-
-
-@pytest.mark.parametrize(
-    ("downloader", "origin"),
-    [
-        (ImageDownloader.WORKER, "https://photos.example"),
-        (ImageDownloader.AUTO, "http://photos.example"),
-        (ImageDownloader.AUTO, "https://inside.example"),
-        (ImageDownloader.AUTO, "https://host.docker.internal"),
-    ],
-)
-def test_private_model_gets_no_url_if_the_download_fails(site, sent_to_model, monkeypatch, downloader, origin):
+def test_slow_download_is_retried_and_not_passed_on(site, sent_to_model, monkeypatch):
     monkeypatch.setattr(module, "_SECONDS", 0.3)
     with pytest.raises(StepFailed) as failure:
-        sent_to_model(f"{site}/slow", downloader, origin)
+        sent_to_model(f"{site}/slow")
     assert failure.value.decision == RETRY
+
+
+def test_model_gets_the_url_only_on_request(site, sent_to_model):
+    assert sent_to_model(f"{site}/photo", ImageDownloader.MODEL) == f"{site}/photo"
+    with pytest.raises(StepFailed, match="only uploaded photos"):
+        sent_to_model(f"{site}/photo", ImageDownloader.NONE)

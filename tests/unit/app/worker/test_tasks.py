@@ -26,7 +26,7 @@ from app.model_client.errors import (
     CallFailed,
 )
 from app.runtime.logs import _NOISY_LOGGERS, configure_logging
-from app.settings import WorkerSettings
+from app.settings import ImageDownloader, WorkerSettings
 from app.state.record import FinishResult, Reason, Step
 from app.state.steps import LeaseResult
 from app.steps.running import StepFailed, StepOutcome
@@ -168,7 +168,7 @@ def test_deferred_step_costs_no_retry(celery, broker, vision, store, lease, rung
 
 def test_fourth_interruption_fails_the_scan_and_refusals_do_not_count(celery, broker, store, monkeypatch):
     model = FakeModel(*[CallFailed(UNREACHABLE, "refused"), CallFailed(INTERRUPTED, "dropped")] * 4)
-    monkeypatch.setattr(clients, "models", lambda: clients.Models(model, "eyes", "mouth"))
+    monkeypatch.setattr(clients, "models", lambda: clients.Models(model, "eyes", "mouth", ImageDownloader.MODEL))
     tasks.vision_scan.delay(SCAN)
     assert [work(celery, broker.sent.pop().delivered()) for _ in range(8)] == ["acknowledged"] * 7 + ["rejected"]
     assert [error["code"] for error in store.errors] == ["model_interrupted"]
@@ -177,7 +177,7 @@ def test_fourth_interruption_fails_the_scan_and_refusals_do_not_count(celery, br
 def test_step_probes_after_an_interruption_until_it_has_sent_its_call(celery, broker, store, monkeypatch):
     decisions = (UNREACHABLE, INTERRUPTED, UNREACHABLE._replace(action=Action.HOLD), BUSY, INTERRUPTED, BUSY)
     model = FakeModel(*(CallFailed(decision, "status") for decision in decisions))
-    monkeypatch.setattr(clients, "models", lambda: clients.Models(model, "eyes", "mouth"))
+    monkeypatch.setattr(clients, "models", lambda: clients.Models(model, "eyes", "mouth", ImageDownloader.MODEL))
     tasks.vision_scan.delay(SCAN)
     for _ in decisions:
         work(celery, broker.sent.pop().delivered())

@@ -185,7 +185,7 @@ def test_model_settings_reach_the_services_that_depend_on_them() -> None:
     given = {"MODEL_TIMEOUT_SECONDS": "600", "WORKER_CONCURRENCY": "1", "MODEL_REQUEST_FIELDS": '{"top_p": 0.5}'}
     services = project("compose.yaml", MODEL_BASE_URL="http://mine/v1", **given)["services"]
     worker = services["scan-worker"]
-    assert worker["environment"].items() >= (given | {"IMAGE_URL_DOWNLOADER": "auto"}).items()
+    assert worker["environment"].items() >= (given | {"IMAGE_URL_DOWNLOADER": "worker"}).items()
     assert worker["stop_grace_period"] == "11m0s"
     assert worker["extra_hosts"] == ["host.docker.internal=host-gateway"]
     assert {services[name]["environment"]["MODEL_TIMEOUT_SECONDS"] for name in ("scan-api", "definitions")} == {"600"}

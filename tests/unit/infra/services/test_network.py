@@ -11,7 +11,7 @@ from infra.config.keys import Key
 from infra.config.network import Network, cidrs
 from infra.config.services import Model, Tracing
 from infra.library.checks import SettingsError
-from infra.library.kubernetes.flows import DNS, KUBE_DNS, Addresses, DnsServers, Flow, Namespace, Pods
+from infra.library.kubernetes.flows import DNS, INTERNET, KUBE_DNS, Addresses, DnsServers, Flow, Namespace, Pods
 from infra.library.rabbitmq.flows import TOPOLOGY_OPERATOR
 from infra.services import namespaces
 from infra.services.flows import (
@@ -331,7 +331,7 @@ def test_model_egress_follows_url(url: str, port: int, namespace: str | None) ->
 def test_model_service_egress_uses_pod_port(url: str, port: int) -> None:
     """Most network plugins see the pod's port. The others look it up in the Service."""
     rows = [flow for flow in flow_table(url, model_pod_port=8000) if flow.client == SCAN_WORKER]
-    assert rows[-1].ports == (port,)
+    assert [flow for flow in rows if flow.server != INTERNET][-1].ports == (port,)
 
 
 def test_external_stores_are_allowed_by_cidr_and_not_scraped() -> None:

@@ -49,8 +49,9 @@ def test_api_probes_use_separate_port(each_stack: Recording) -> None:
 
 
 def test_api_readiness_ignores_redis(each_stack: Recording) -> None:
-    assert probe_paths(each_stack, "scan-api")["readiness"] == "/livez", (
-        "a Redis outage would remove all API pods from the Service"
+    probed = container(each_stack, "scan-api")
+    assert probed["readinessProbe"]["httpGet"] == probed["livenessProbe"]["httpGet"] | {"path": "/readyz"}, (
+        "on the requests' port, a Redis outage would remove all API pods from the Service"
     )
 
 

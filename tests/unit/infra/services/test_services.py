@@ -120,8 +120,8 @@ def test_defaults_are_the_same_in_the_stack_and_in_the_image(name: str, dev: Rec
         field: info.default for field, info in SETTINGS_CLASSES[name].model_fields.items() if not info.is_required()
     }
     variables = {field.lower(): entry["value"] for field, entry in env(dev, name).items() if "value" in entry}
-    # Only the stack knows the hostnames, and whether the worker may download from the internet.
-    both = {field for field in defaults.keys() & variables.keys() if not field.endswith(("_host", "_downloader"))}
+    # Only the stack knows the hostnames.
+    both = {field for field in defaults.keys() & variables.keys() if not field.endswith("_host")}
     assert {field: str(defaults[field]).lower() for field in both} == {
         field: variables[field].lower() for field in both
     }
