@@ -102,10 +102,10 @@ services:
     <<: *app
     command: [celery, -A, app, worker]
     environment:
-      <<: [*broker, *webhooks]
+      <<: [*broker, *redis, *webhooks]
       RABBITMQ_USERNAME: webhook-worker
       RABBITMQ_PASSWORD: ${RABBITMQ_PASSWORD_WEBHOOK_WORKER}
-    depends_on: [rabbitmq]
+    depends_on: [rabbitmq, redis]
 
   celery-beat:
     <<: *app

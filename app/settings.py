@@ -277,7 +277,7 @@ class RewardWorkerSettings(RewardSettings, WorkerSettings, Settings):
     event_bus: EventBus = EventBus.RABBITMQ
 
 
-class WebhookWorkerSettings(WorkerSettings, WebhookSettings):
+class WebhookWorkerSettings(WorkerSettings, RedisSettings, WebhookSettings):
     worker_concurrency: PositiveInt = 100
     """The default is high because almost all threads only wait for a receiver, for up to 15 s."""
 

@@ -56,6 +56,7 @@ WEBHOOK_LADDER = tuple(RetryDelay(delay=timedelta(seconds=s)) for s in (5, 120, 
 _SCAN_TTL = timedelta(hours=1)
 """Redis keeps a photo for one hour, so an older message could only fail."""
 _REWARD_TTL = timedelta(hours=24)
+_WEBHOOK_TTL = timedelta(days=2)
 
 
 def scan_step(name: str, *, worker: str = "scan-worker") -> Task:
@@ -88,7 +89,7 @@ WEBHOOK_TASK = Task(
     queue="scan.webhook",
     ladder=WEBHOOK_LADDER,
     worker="webhook-worker",
-    message_ttl=timedelta(days=2),
+    message_ttl=_WEBHOOK_TTL,
 )
 
 SCAN_TASKS = (VISION, RULE, ANSWER)
@@ -132,6 +133,11 @@ _TEMPLATE = QueueTemplate(
     work_bytes=256 * MIB,
     dead_letter_bytes=512 * MIB,
 )
+
+WEBHOOK_LIFETIME = sum(
+    (retry.delay for retry in WEBHOOK_LADDER), _WEBHOOK_TTL + _TEMPLATE.dead_letter_ttl + _TEMPLATE.archive_ttl
+)
+"""How long a webhook can be sent: it waits in its queue, for its retries, as a dead letter, and in the archive."""
 
 WORK_QUEUES = (
     *(_TEMPLATE.work_queue(task.queue, task.message_ttl) for task in (REPLAY_TASK, *CHAIN)),
@@ -280,7 +286,7 @@ ALL_SERVICES = (
     _with_dead_letter_permissions(
         celery_worker("reward-worker", uses=(Server.REDIS, Server.CHARACTER), publishes=(REWARD_EVENTS.name,))
     ),
-    celery_worker("webhook-worker"),
+    celery_worker("webhook-worker", uses=(Server.REDIS,)),
     Service(
         name="celery-beat",
         namespace="scan",

@@ -14,6 +14,10 @@ _MEASURED = (
 )
 """The metrics to keep, out of Envoy's many hundreds."""
 
+_PATH = "%PATH(NQ):18%"
+"""A request's path without its query, which may contain user ids or tokens. It is long enough to tell the routes apart
+and to find a scan in other logs, but cuts off the rest of a scan's id, which lets anyone read the result."""
+
 _UTC = "%Y-%m-%dT%H:%M:%S"
 
 LOG_CONFIG: Json = {
@@ -31,9 +35,9 @@ def _build_access_log_config(logger: str, answers: Json, message: str) -> list[J
 ACCESS_LOG = _build_access_log_config(
     "access",
     status_code_filter(HTTPStatus.INTERNAL_SERVER_ERROR, "GE"),
-    "%REQUEST_HEADER(:METHOD)% %PATH(NQ)%: %RESPONSE_CODE% %RESPONSE_CODE_DETAILS%",
+    f"%REQUEST_HEADER(:METHOD)% {_PATH}: %RESPONSE_CODE% %RESPONSE_CODE_DETAILS%",
 )
-"""Logs each request that fails with a 5xx status. It omits the query, which may contain user ids or tokens."""
+"""Logs each request that fails with a 5xx status."""
 
 KEYS_LOG = _build_access_log_config(
     "keys",
@@ -70,7 +74,7 @@ def build_tracing_config(endpoint: str) -> Json:
     )
     return {
         "provider": {"name": "envoy.tracers.opentelemetry", "typed_config": config},
-        "operation": "%REQUEST_HEADER(:METHOD)% %PATH(NQ)%",
+        "operation": f"%REQUEST_HEADER(:METHOD)% {_PATH}",
         "max_path_tag_length": 0,
         "custom_tags": [{"tag": tag, "literal": {"value": "-"}} for tag in ("peer.address", "user_agent")],
     }

@@ -70,7 +70,7 @@ class Scan(pulumi.ComponentResource):
         if args.webhooks is not None:
             api_secrets.append(credentials.secret(SECRET, {SECRET_KEY: args.webhooks.secret}))
         else:
-            _declare_default_worker(args, credentials, opts)
+            _declare_default_worker(args, credentials, redis_secret, opts)
         api = AppService(API, api_args(args), pulumi.ResourceOptions(parent=self, depends_on=api_secrets))
         AppService(
             WORKER,

@@ -9,7 +9,7 @@ from ..config.services import Webhooks as WebhooksSettings
 from ..config.settings import read
 from ..library.kubernetes.credentials import plain_env, secret_env
 from .app_service import AppService, AppServiceArgs, OnPlatform, service_args
-from .platform import Credentials
+from .platform import Credentials, redis_env
 
 APPLICATION = "scan"
 WORKER = "webhook-worker"
@@ -23,7 +23,7 @@ class WebhooksArgs(OnPlatform):
 
 
 class Webhooks(pulumi.ComponentResource):
-    """Ready when the worker is ready. Needs the Secret ``webhooks`` that scan.py creates."""
+    """Ready when the worker is ready. Needs the Secrets for Redis and webhooks that scan.py creates."""
 
     def __init__(self, name: str, args: WebhooksArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:webhooks:Webhooks", name, None, opts)
@@ -31,7 +31,9 @@ class Webhooks(pulumi.ComponentResource):
         self.register_outputs({})
 
 
-def _declare_default_worker(args: OnPlatform, credentials: Credentials, opts: pulumi.ResourceOptions | None) -> None:
+def _declare_default_worker(
+    args: OnPlatform, credentials: Credentials, redis_secret: pulumi.Resource, opts: pulumi.ResourceOptions | None
+) -> None:
     """Declares the webhook worker for a program that has all queues and users but no ``Webhooks``.
 
     Alerts and policies expect the worker. It gets the same URN as in stacks/__main__.py, so the program can declare it
@@ -43,7 +45,7 @@ def _declare_default_worker(args: OnPlatform, credentials: Credentials, opts: pu
         Webhooks(
             "webhooks",
             WebhooksArgs(namespace=args.namespace, platform=args.platform, worker=worker),
-            pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(depends_on=[secret])),
+            pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(depends_on=[redis_secret, secret])),
         )
 
 
@@ -53,8 +55,8 @@ def worker_args(args: WebhooksArgs) -> AppServiceArgs:
         APPLICATION,
         WORKER,
         args.worker,
-        env=webhooks_env(args.worker),
-        secrets=[args.worker.secret],
+        env=[*redis_env(args.platform), *webhooks_env(args.worker)],
+        secrets=[args.platform.redis.password, args.worker.secret],
     )
 
 

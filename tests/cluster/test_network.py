@@ -33,7 +33,7 @@ CLIENTS_OF = {
     ("rabbitmq/rabbitmq", 15672): "rabbitmq-system/messaging-topology-operator",
     ("rabbitmq/rabbitmq", 4369): "rabbitmq/rabbitmq",
     ("rabbitmq/rabbitmq", 25672): "rabbitmq/rabbitmq",
-    ("redis/redis", 6379): "scan/scan-api scan/scan-worker scan/reward-worker auth/authz",
+    ("redis/redis", 6379): "scan/scan-api scan/scan-worker scan/reward-worker scan/webhook-worker auth/authz",
     ("postgres/postgres", 5432): "character/character character/character-worker character/users-worker",
     ("rabbitmq/rabbitmq", 15692): "monitoring/prometheus",
     **{

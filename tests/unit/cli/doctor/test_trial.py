@@ -65,7 +65,7 @@ class FakeApi(HTTPServer):
 class FakeLogCluster(ClusterClient):
     """A fake cluster whose workers have logged ``messages`` in order."""
 
-    def __init__(self, *messages: str, task_id: str = TASK) -> None:
+    def __init__(self, *messages: str, task_id: str = TASK[:8]) -> None:
         super().__init__()
         common = {"level": "ERROR", "task_id": task_id}
         self.lines = [

@@ -21,7 +21,7 @@ ENVIRONMENTS = {
     "scan-api": BROKER | REDIS | RECORD | CHARACTER | WEBHOOKS | ADMISSION,
     "scan-worker": BROKER | REDIS | RECORD | MODEL | {"WORKER_CONCURRENCY", "IMAGE_URL_DOWNLOADER"},
     "reward-worker": BROKER | REDIS | RECORD | CHARACTER,
-    "webhook-worker": BROKER | WEBHOOKS,
+    "webhook-worker": BROKER | REDIS | WEBHOOKS,
     "celery-beat": BROKER | {"DEADLETTER_REPLAY_SECONDS"},
     "character": BROKER | POSTGRES | {"EVENT_RETENTION_DAYS"},
     "character-worker": BROKER | POSTGRES,
