@@ -534,12 +534,6 @@ config:
     description: >-
       Maximum size of the data in Redis. It must not exceed three quarters of the memory limit of Redis, which forks to
       rewrite its append-only file.
-  redisWaitAof:
-    type: boolean
-    default: false
-    description: >-
-      Answer 202 only after Redis has written the scan to disk. This costs one fsync per scan. If false, a power failure
-      on the Redis node can lose up to two seconds of scans.
 
   # PostgreSQL
   postgresHost:

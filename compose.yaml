@@ -215,6 +215,7 @@ services:
       - ./compose/enabled_plugins:/sources/enabled_plugins:ro,z
       - ./compose/redis.sh:/sources/redis.sh:ro,z
       - ./infra/library/stores/redis-start.sh:/sources/redis-start.sh:ro,z
+      - ./infra/library/stores/redis-rewrite.sh:/sources/redis-rewrite.sh:ro,z
       - ./lab/model:/sources/model:ro,z
 
   rabbitmq:
@@ -242,6 +243,8 @@ services:
     user: redis
     environment:
       REDIS_PASSWORD: ${REDIS_PASSWORD}
+      # Deleted photos leave the volume at this interval.
+      REWRITE_SECONDS: "300"
     # Redis reads its configuration from stdin, because arguments are visible in the process list.
     entrypoint: [sh, /etc/eco2/redis.sh]
     volumes: ["files:/etc/eco2:ro", "redis:/data"]

@@ -199,9 +199,6 @@ class ApiSettings(Settings, WebhookSettings):
     redis_memory_share: Annotated[float, Field(gt=0, le=1)] = 0.85
     """The fraction of Redis' maxmemory above which new scans get a 429. The rest is reserved for running scans."""
 
-    redis_waitaof: bool = False
-    """Whether to respond with 202 only after Redis has the scan on disk. This can add a second per request."""
-
     publisher_threads: PositiveInt = 8
     """The number of scans that one process publishes concurrently."""
 

@@ -54,7 +54,7 @@ WEBHOOK_LADDER = tuple(RetryDelay(delay=timedelta(seconds=s)) for s in (5, 120, 
 # Tasks
 
 _SCAN_TTL = timedelta(hours=1)
-"""Redis keeps a photo for one hour, so an older message could only fail."""
+"""Redis keeps a photo for less than an hour, so an older message could only fail."""
 _REWARD_TTL = timedelta(hours=24)
 _WEBHOOK_TTL = timedelta(days=2)
 

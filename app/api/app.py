@@ -80,7 +80,6 @@ def _make_lifespan(settings: ApiSettings) -> Callable[[FastAPI], Any]:
             redis,
             ttl_seconds=settings.state_ttl_seconds,
             outbox_max_entries=settings.outbox_max_entries,
-            waits_for_disk=settings.redis_waitaof,
             limits=UserLimits(open_scans=settings.user_open_scans, scans_per_day=settings.user_scans_per_day),
         )
         services = Services(

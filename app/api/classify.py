@@ -13,13 +13,13 @@ from pydantic import BaseModel, Field
 
 from app.api._language import AcceptLanguage, negotiate_language
 from app.api.metrics import ACCEPTED, POST_ROUTE
-from app.api.problems import Problem, error_responses, overloaded_error, redis_unavailable_error
+from app.api.problems import Problem, error_responses, overloaded_error
 from app.api.services import Services, ServicesOfApp
 from app.api.uploads import DOCUMENTED_BODY
 from app.domain.languages import Language
 from app.domain.users import UserIdOfHeader
 from app.runtime.logs import current_task_id
-from app.state.scans import KeyReused, NotOnDisk, OutboxFull, TooManyOpenScans, TooManyScansPerDay, UserLimits
+from app.state.scans import KeyReused, OutboxFull, TooManyOpenScans, TooManyScansPerDay, UserLimits
 from app.tracing import names, traceparent
 from app.tracing.spans import current_traceparent, start_span
 
@@ -115,8 +115,6 @@ async def _accept_scan(
 def _convert_refusals_to_problems(limits: UserLimits) -> Iterator[None]:
     try:
         yield
-    except NotOnDisk as error:
-        raise redis_unavailable_error("did not write the scan to disk in time", "not-on-disk") from error
     except OutboxFull as error:
         raise overloaded_error("Too many scans are waiting. Try again in a moment.", "outbox-full") from error
     except KeyReused as error:

@@ -49,11 +49,11 @@ class LuaScript:
 
     def __init__(self, client: redis.Redis | redis.asyncio.Redis, *names: str) -> None:
         folder = files("app.state") / "lua"
-        self.text = "".join((folder / f"{name}.lua").read_text() for name in ("common", *names))
-        self._script = client.register_script(self.text)
+        text = "".join((folder / f"{name}.lua").read_text() for name in ("common", *names))
+        self._script = client.register_script(text)
 
     def __call__(self, keys: Keys | None = None, payload: bytes = b"", **args: object) -> Any:
-        return self._script(*encode_script_call(keys or {}, payload, args))
+        return self._script(*_encode_script_call(keys or {}, payload, args))
 
     def search(self, **args: Any) -> Iterator[Any]:
         """Yields the findings of a script that takes a SCAN cursor. A finding may repeat."""
@@ -63,7 +63,7 @@ class LuaScript:
             yield from batch
 
 
-def encode_script_call(keys: Keys, payload: bytes, args: Mapping[str, object]) -> tuple[list[str], list[str | bytes]]:
+def _encode_script_call(keys: Keys, payload: bytes, args: Mapping[str, object]) -> tuple[list[str], list[str | bytes]]:
     """Returns KEYS and ARGV, from which common.lua reads ``keys``, ``args`` and ``payload``. None becomes nil."""
     declared = [key for value in keys.values() if value for key in ([value] if isinstance(value, str) else value)]
     tables = [{name: value for name, value in table.items() if value is not None} for table in (keys, args)]

@@ -38,7 +38,10 @@ class EndingStore:
         self._cancel = LuaScript(redis, "cancel")
 
     def list_unfinished(self) -> list[UnfinishedScan]:
-        """Returns the queued and running scans, and keeps their records from expiring in the next minutes."""
+        """Returns the queued and running scans, and keeps their records from expiring in the next minutes.
+
+        It also deletes the photos, image URLs and questions that have expired.
+        """
         found = {}
         for task_id, user, idle_ms, waits in self._find_unfinished.search():
             is_overdue = idle_ms >= self._ttl_seconds * 1000
@@ -53,7 +56,7 @@ class EndingStore:
         return bool(self._fail_scan(keys, error=error, ttl=self._ttl_seconds, later=later) == b"failed")
 
     def cancel(self, task_id: str) -> bool:
-        """Fails a scan for good, even while it is running, and deletes its photo. Returns False if it has ended."""
+        """Fails a scan for good, even while it is running, and deletes its input. Returns False if it has ended."""
         keys = {"task": task_key(task_id), "photo": photo_key(task_id), "mark": erased_scan_key(task_id)}
         return bool(self._cancel(keys, error=self._encode_error(task_id, Reason.CANCELLED), ttl=self._ttl_seconds))
 

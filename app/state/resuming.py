@@ -31,6 +31,13 @@ class ResumeResult(StrEnum):
     """The scan was already resumed ``MAX_RESUMPTIONS`` times."""
 
 
+class ScanMessage(NamedTuple):
+    """A scan's message for the task ``CHAIN[position - 1]``."""
+
+    task_id: str
+    position: int
+
+
 class QueuedScan(NamedTuple):
     """A scan whose message should be in the queue of ``CHAIN[position - 1]``. These tuples sort oldest first."""
 
@@ -52,9 +59,10 @@ class ResumingStore:
         self._report_absences = LuaScript(redis, "positions", "report_absences")
         self._resume = LuaScript(redis, "positions", "resume")
 
-    def report_absences(self, seconds_by_scan: Mapping[str, float]) -> None:
-        """Records for how long each scan's message will stay outside its work queue."""
-        self._report_absences(steps=WORKER_STEPS, seconds_by_scan=seconds_by_scan)
+    def report_absences(self, seconds_by_message: Mapping[ScanMessage, float]) -> None:
+        """Records for how long each message will stay outside its work queue."""
+        absences = [(*message, seconds) for message, seconds in seconds_by_message.items()]
+        self._report_absences(steps=WORKER_STEPS, absences=absences)
 
     def claim_search(self, seconds: int) -> bool:
         """Returns True for one caller every ``seconds``."""

@@ -6,12 +6,12 @@ import time
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, NamedTuple, cast
+from typing import NamedTuple, cast
 
 from redis.asyncio import Redis
 
 from app.domain.languages import DEFAULT_LANGUAGE, Language, get_stored_language
-from app.state.connection import Keys, LuaScript, encode_script_call
+from app.state.connection import Keys, LuaScript
 from app.state.record import (
     CALLBACK_FIELD,
     LANGUAGE_FIELD,
@@ -33,8 +33,6 @@ from app.state.record import (
 )
 from app.state.replicas import AsyncReplicatedRedis, retry_during_failover
 
-_WAITAOF_MS = 2000
-
 _FAILOVER_SECONDS = 30
 """A failover finishes well within this time."""
 
@@ -45,10 +43,6 @@ class OutboxFull(Exception):
 
 class KeyReused(Exception):
     """The idempotency key was already used for a request with different content."""
-
-
-class NotOnDisk(Exception):
-    """Redis accepted the scan, but did not write it to disk in time."""
 
 
 class TooManyOpenScans(Exception):
@@ -95,14 +89,12 @@ class ScanStore:
         *,
         ttl_seconds: int,
         outbox_max_entries: int,
-        waits_for_disk: bool,
         limits: UserLimits = _NO_LIMITS,
     ) -> None:
         self.limits = limits
         self._redis = redis
         self._ttl_seconds = ttl_seconds
         self._outbox_max_entries = outbox_max_entries
-        self._waits_for_disk = waits_for_disk
         self._has_replicas = isinstance(redis, AsyncReplicatedRedis)
         self._answered_at = -math.inf
         self._accept = LuaScript(redis, "limits", "accept")
@@ -121,8 +113,8 @@ class ScanStore:
         """Stores a scan and adds it to the outbox, continuing the trace of ``traceparent``.
 
         Returns the scan's id, or that of the earlier scan with the same idempotency key. With replicas, at least one
-        has the scan when this returns. Raises ``OutboxFull``, ``KeyReused``, ``TooManyOpenScans``,
-        ``TooManyScansPerDay`` or ``NotOnDisk``.
+        has the scan when this returns. Raises ``OutboxFull``, ``KeyReused``, ``TooManyOpenScans`` or
+        ``TooManyScansPerDay``.
         """
         fields = {
             "id": task_id,
@@ -139,42 +131,18 @@ class ScanStore:
             TRACE_PARENT_FIELD: traceparent,
         }
         keys = {**_user_keys(scan.user, key), "task": task_key(task_id), "photo": photo_key(task_id), "outbox": OUTBOX}
-        args = {
+        args: dict[str, object] = {
             "record": {name: value for name, value in fields.items() if value is not None},
             "digest": scan.digest,
             "limits": self.limits._asdict(),
             "outbox_max": self._outbox_max_entries,
             "ttl": self._ttl_seconds,
         }
-        accept = partial(self._accept_once, keys, scan.photo or b"", args)
+        accept = partial(self._accept, keys, scan.photo or b"", **args)
         return _raise_if_refused(await self._with_failover_retries(accept))
 
     def _with_failover_retries(self, call: Callable[[], Awaitable[bytes]]) -> Awaitable[bytes]:
         return retry_during_failover(call) if self._has_replicas else call()
-
-    async def _accept_once(self, keys: Keys, photo: bytes, args: Mapping[str, Any]) -> bytes:
-        if self._waits_for_disk:
-            answer = await self._accept_on_disk(*encode_script_call(keys, photo, args))
-            # A pipeline does not wait for replicas. Running the script again does, and it finds the scan that was just
-            # stored.
-            if not self._has_replicas:
-                return answer
-        return cast(bytes, await self._accept(keys, photo, **args))
-
-    async def _accept_on_disk(self, keys: list[str], args: list[Any]) -> bytes:
-        """Runs the script and WAITAOF in one pipeline, because WAITAOF covers only its own connection's writes.
-
-        After a lost connection, the whole pipeline is retried. The script is sent as text, because a restarted Redis
-        has no cached scripts.
-        """
-        pipeline = self._redis.pipeline(transaction=False)
-        pipeline.eval(self._accept.text, len(keys), *keys, *args)
-        pipeline.waitaof(1, 0, _WAITAOF_MS)
-        answer, (is_on_disk, _) = await pipeline.execute()
-        _raise_if_refused(answer)
-        if not is_on_disk:
-            raise NotOnDisk
-        return cast(bytes, answer)
 
     async def fail_scan(self, task_id: str, step: str, reason: Reason) -> FinishResult:
         """Fails a scan whose message for ``step`` was dead-lettered, unless another message is advancing it."""

@@ -108,6 +108,8 @@ class Lease:
     waits: int = 0
     interruptions: int = 0
     probed: int = 0
+    has_input_expired: bool = False
+    """Whether the photo and the question may be deleted already."""
     given: StepInput
 
 
@@ -176,7 +178,7 @@ class StepStore:
         beginning = LeaseResult(answer[0].decode())
         if beginning is not LeaseResult.BEGUN:
             return beginning
-        _, fence, counts, texts, photo, *outputs = answer
+        _, fence, fields, texts, photo, *outputs = answer
         user, image_url, user_input, language = (text.decode() if text else None for text in texts)
         inputs = StepInput(
             user=user or "",
@@ -188,10 +190,10 @@ class StepStore:
                 earlier_step: json.loads(output) for earlier_step, output in zip(before, outputs, strict=True) if output
             },
         )
-        return Lease(task_id=task_id, step=step, fence=fence, given=inputs, **json.loads(counts))
+        return Lease(task_id=task_id, step=step, fence=fence, given=inputs, **json.loads(fields))
 
     def finish(
-        self, lease: Lease, output: Mapping[str, Any], changes: Sequence[Change], *, drops_photo: bool = False
+        self, lease: Lease, output: Mapping[str, Any], changes: Sequence[Change], *, drops_input: bool = False
     ) -> FinishResult:
         """Stores the step's output and applies its changes, unless another copy has stored its own.
 
@@ -201,7 +203,7 @@ class StepStore:
         while True:
             try:
                 return self._end_lease(
-                    self._finish, lease, output=_to_json(output), changes=changes, drops_photo=drops_photo
+                    self._finish, lease, output=_to_json(output), changes=changes, drops_input=drops_input
                 )
             except (*LOST, TimeoutError, NotReplicated):
                 if time.monotonic() > give_up:
@@ -217,7 +219,7 @@ class StepStore:
     ) -> FinishResult:
         """Releases the lease for ``seconds``, and shows ``notice`` until then. ``has_called`` means no probe is owed.
 
-        Returns ``LATE`` if the scan's deadline comes first, which is ``ttl_seconds`` after it was accepted or reopened.
+        Returns ``LATE`` if the scan's deadline comes first, which is when its photo expires.
         """
         counts = {
             "waits": lease.waits + 1,

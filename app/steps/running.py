@@ -62,7 +62,7 @@ class StepOutcome:
     partial_result: Mapping[str, Any] | None = None
     """What clients see while the scan is running."""
     result: Mapping[str, Any] | None = None
-    """The answer. It completes the scan and deletes the photo, so only the last step sets it."""
+    """The answer. It completes the scan and deletes the photo and the question, so only the last step sets it."""
 
 
 Work = Callable[[str, StepInput], StepOutcome]
@@ -140,11 +140,13 @@ def _run_with_lease(lease: Lease, step: ScanStep, store: StepStore, may_retry: b
             # The broker's delivery count cannot detect this: it restarts whenever a message is deferred for a dead
             # worker's lease.
             raise StepFailed(Reason.WORKERS_LOST, f"{lease.losses} workers were lost with it")
+        if lease.has_input_expired:
+            raise StepFailed(Reason.INPUT_EXPIRED, "the photo and the question have expired")
         outcome = _call_work(step, lease)
         if step.is_last and outcome.result is None:
             raise StepFailed(Reason.INTERNAL, "the last step must set the result of its outcome")
         changes = list_changes(step, outcome)
-        ending = store.finish(lease, outcome.output, changes, drops_photo=outcome.result is not None)
+        ending = store.finish(lease, outcome.output, changes, drops_input=outcome.result is not None)
     except StepFailed as failure:
         _record_failure(failure, lease, store, may_retry)
     except RedisError:

@@ -16,7 +16,7 @@ from celery.exceptions import Reject
 from redis import RedisError
 
 from app import topology
-from app.state.resuming import ResumingStore
+from app.state.resuming import ResumingStore, ScanMessage
 from app.worker._telemetry import get_scan_id
 
 logger = logging.getLogger(__name__)
@@ -26,7 +26,8 @@ _HELD_SECONDS = 3 * _REPORT_SECONDS
 """How long a report of a held message stays valid."""
 _FOREVER_SECONDS = 10**9
 
-CHAIN_TASKS = frozenset(task.name for task in topology.CHAIN)
+_POSITIONS = {task.name: position for position, task in enumerate(topology.CHAIN, start=1)}
+CHAIN_TASKS = frozenset(_POSITIONS)
 
 Requests = Iterable[Mapping[str, Any]]
 
@@ -37,10 +38,10 @@ class AbsenceReporter:
     def __init__(self, store: ResumingStore, list_held: Callable[[], Requests]) -> None:
         self._store = store
         self._list_held = list_held
-        self._held_before: set[str] = set()
+        self._held_before: set[ScanMessage] = set()
         self._lock = threading.Lock()
-        self._due: dict[str, float] = {}
-        """When each scan's message is due in its work queue, in monotonic seconds. Reported scans are removed."""
+        self._due: dict[ScanMessage, float] = {}
+        """When each message is due in its work queue, in monotonic seconds. Reported ones are removed."""
         self._stopping = threading.Event()
         self._thread = threading.Thread(target=self._report_until_stopped, name="absences", daemon=True)
 
@@ -55,14 +56,14 @@ class AbsenceReporter:
 
     def record_attempt(self, task: Task, retval: object, **_: Any) -> None:
         """Notes where the message has gone after an attempt of its task."""
-        scan_id = _find_scan_id(task.name, task.request.args)
-        if scan_id is None:
+        message = _identify_message(task.name, task.request.args)
+        if message is None:
             return
         if seconds := task.request.get("resent_after_seconds"):
-            self._postpone({scan_id: time.monotonic() + seconds})
+            self._postpone({message: time.monotonic() + seconds})
         elif task.name == topology.REWARD_TASK.name and not (isinstance(retval, Reject) and retval.requeue):
             # The reward may still be pending, but then Kafka or the replay of dead letters is responsible for it.
-            self._postpone({scan_id: time.monotonic() + _FOREVER_SECONDS})
+            self._postpone({message: time.monotonic() + _FOREVER_SECONDS})
 
     def _report_until_stopped(self) -> None:
         while not self._stopping.wait(_REPORT_SECONDS):
@@ -73,26 +74,27 @@ class AbsenceReporter:
         """Reports the noted messages, and those that the worker has held since the previous call."""
         now = time.monotonic()
         held = {
-            scan_id for request in self._list_held() if (scan_id := _find_scan_id(request["task"], request["args"]))
+            message for request in self._list_held() if (message := _identify_message(request["task"], request["args"]))
         }
         self._postpone(dict.fromkeys(held & self._held_before, now + _HELD_SECONDS))
         self._held_before = held
         with self._lock:
-            due = {scan_id: moment for scan_id, moment in self._due.items() if moment > now}
+            due = {message: moment for message, moment in self._due.items() if moment > now}
             self._due = {}
         if not due:
             return
         try:
-            self._store.report_absences({scan_id: moment - now for scan_id, moment in due.items()})
+            self._store.report_absences({message: moment - now for message, moment in due.items()})
         except RedisError as error:
             logger.debug("cannot report the worker's messages to Redis, will retry: %r", error)
             self._postpone(due)
 
-    def _postpone(self, due: Mapping[str, float]) -> None:
+    def _postpone(self, due: Mapping[ScanMessage, float]) -> None:
         with self._lock:
-            for scan_id, moment in due.items():
-                self._due[scan_id] = max(moment, self._due.get(scan_id, moment))
+            for message, moment in due.items():
+                self._due[message] = max(moment, self._due.get(message, moment))
 
 
-def _find_scan_id(task_name: str, args: Any) -> str | None:
-    return get_scan_id(args[0]) if args and task_name in CHAIN_TASKS else None
+def _identify_message(task_name: str, args: Any) -> ScanMessage | None:
+    scan_id = get_scan_id(args[0]) if args and task_name in CHAIN_TASKS else None
+    return ScanMessage(scan_id, _POSITIONS[task_name]) if scan_id else None

@@ -54,7 +54,6 @@ class Redis(Component, RedisSettings):
     password: Annotated[pulumi.Output[str], Key("redisPassword", check_password)]
     storage: Annotated[str, Key("redisStorage", quantity)]
     max_memory: Annotated[str, Key("redisMaxMemory", quantity)]
-    waitaof: Annotated[bool, Key("redisWaitAof")]
 
     def __post_init__(self) -> None:
         super().__post_init__()

@@ -123,11 +123,9 @@ def public(args: ScanArgs, target: Port) -> Exposure:
 
 
 def api_args(args: ScanArgs) -> AppServiceArgs:
-    redis = args.platform.redis
     about_users = {"CHARACTER_HOST": args.character_host, "CHARACTER_PORT": str(character.GRPC.number)}
     limits = {
         "OUTBOX_MAX_ENTRIES": str(args.api.outbox_max_entries),
-        "REDIS_WAITAOF": str(redis.waitaof).lower(),
         "USER_OPEN_SCANS": str(args.api.user_open_scans),
         "USER_SCANS_PER_DAY": str(args.api.user_scans_per_day),
     }
@@ -146,7 +144,7 @@ def api_args(args: ScanArgs) -> AppServiceArgs:
             *state_env(args.api),
             *(webhooks_env(webhooks) if webhooks else []),
         ],
-        secrets=[redis.password, *([webhooks.secret] if webhooks else [])],
+        secrets=[args.platform.redis.password, *([webhooks.secret] if webhooks else [])],
         port=HTTP,
         lives_on=HEALTH,
         rollout=KEEP_ALL,

@@ -112,6 +112,10 @@ def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:
     return ClosedNamespaces(policies=Network("network", args, after(spaces)), flows=rows, monitoring=spaces.monitoring)
 
 
+REDIS_REWRITE_SECONDS = 300
+"""An erased photo leaves Redis' files within ten minutes, if a rewrite takes less than this pause."""
+
+
 def declare_redis(config: Settings, aws: Cloud, network: ClosedNamespaces) -> Redis:
     args = RedisArgs(
         namespace=namespaces.REDIS,
@@ -120,6 +124,7 @@ def declare_redis(config: Settings, aws: Cloud, network: ClosedNamespaces) -> Re
         storage=_priority.with_default_priority_class(config.storage),
         avoid_domain=config.rabbitmq.node_domain,
         external_host=aws.redis_host,
+        rewrite_seconds=REDIS_REWRITE_SECONDS,
     )
     form = RedisWithSentinels if config._has_sentinels else Redis
     return form("redis", args, after(network.policies, *aws.volumes))

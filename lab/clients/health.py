@@ -36,16 +36,7 @@ class Lab:
         return find_processes(REDIS_PROGRAM, self._get_pod_uid("redis", RedisGroup(self.shell).primary_name()))
 
     def kill_redis(self) -> None:
-        """Kill Redis once it has flushed its writes. With a slow disk, it could otherwise lose two seconds of them."""
-        processes = self.redis_processes()
-        store = self.connect_redis()
-
-        def has_written() -> bool:
-            persistence = store.info("persistence")
-            return not persistence["aof_buffer_length"] and not persistence["aof_pending_bio_fsync"]
-
-        wait_for("Redis to have written all", has_written, every_seconds=0.005)
-        kill_processes(processes)
+        kill_processes(self.redis_processes())
 
     def wait_until_healthy(self) -> None:
         """Wait until Redis and all brokers answer, all pods are ready, and all consumers are connected."""

@@ -1,10 +1,11 @@
 """Compares the CPU time per scan, by container, with that of another commit: ``make compare WITH=COMMIT``.
 
 Both versions start as with `make run` and take turns on this machine. The load is 20 scans per second with an image
-URL, a model that takes 1.5 s, and a client that polls each scan's status. Tracing is off. Only the application comes
-from the other commit: the gateway, webhook-worker and stores come from this checkout.
+URL, a model that takes 1.5 s, and a client that polls each scan's status. Tracing is off. The application and Redis'
+settings come from the other commit. The gateway, webhook-worker and the other stores come from this checkout.
 
 To compare the CPU time of each program's startup instead, run: make compare WITH="COMMIT --start".
+With --rate, it compares the highest rate of scans with a photo, as `make bench` measures it.
 """
 
 import argparse
@@ -24,6 +25,7 @@ from eco2._cli.containers.engine import find_engine
 from lab.builder.images import IMAGES, ImageBuilder
 from lab.builder.tools import ToolBuilder
 from tests.bench import starts
+from tests.bench.pipeline import measure_highest_rate
 from tests.common.clients import ROOT
 from tests.common.load import Load
 from tests.common.processes import group_seconds
@@ -34,6 +36,7 @@ PER_SECOND = 20
 SECONDS = 20
 WARM_UP_SECONDS = 3
 REST_SECONDS = 5
+REDIS_SCRIPT = "compose/redis.sh"
 STORES = ("rabbitmq", "redis", "postgres")
 Costs = dict[str, float]
 """Milliseconds by container."""
@@ -43,51 +46,62 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="make compare WITH=", description=__doc__)
     parser.add_argument("commit", help="any name that git knows, such as HEAD or v1.2")
     parser.add_argument("--rounds", type=int, default=4, help="how often each is measured (default: 4)")
-    parser.add_argument("--start", action="store_true", help="measure each program's start instead of a scan")
+    subject = parser.add_mutually_exclusive_group()
+    subject.add_argument("--start", action="store_true", help="measure each program's start instead of a scan")
+    subject.add_argument("--rate", action="store_true", help="measure the highest rate instead of the CPU time")
     arguments = parser.parse_args()
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         for name in ("old", "new"):
             (folder / name).mkdir()
         export(arguments.commit, folder)
-        measures = (startup_samplers if arguments.start else scan_samplers)(folder, stack)
+        if arguments.start:
+            unit, measures = "ms of CPU a start", startup_samplers(folder)
+        elif arguments.rate:
+            unit, measures = "scans a second", [partial(highest_rate, app) for app in start_both(folder, stack)]
+        else:
+            unit, measures = "ms of CPU a scan", [partial(costs, app, SECONDS) for app in start_both(folder, stack)]
         turns = list(zip((arguments.commit, "this checkout"), measures, strict=True))
         costs_by_name: dict[str, list[Costs]] = {name: [] for name, _ in turns}
         for number in range(arguments.rounds):
             # Alternate the order, so that a machine that slows down does not always penalise the second version.
             for name, measure in turns[:: -1 if number % 2 else 1]:
                 costs_by_name[name].append(measure())
-                sys.stderr.write(f"round {number + 1}, {name}: {sum(costs_by_name[name][-1].values()):.1f} ms\n")
+                sys.stderr.write(f"round {number + 1}, {name}: {sum(costs_by_name[name][-1].values()):.1f} {unit}\n")
     medians = {name: median_costs(rounds) for name, rounds in costs_by_name.items()}
-    sys.stdout.write(table(medians, "ms of CPU a start" if arguments.start else "ms of CPU a scan"))
+    sys.stdout.write(table(medians, unit))
     return 0
 
 
-def scan_samplers(folder: Path, stack: ExitStack) -> list[Callable[[], Costs]]:
-    """Starts the application in ``folder`` and this checkout's. Returns a function for each that measures a round."""
+def start_both(folder: Path, stack: ExitStack) -> tuple[Application, Application]:
+    """Starts the application in ``folder`` and this checkout's, and warms them up."""
     reference, archive = image_of(folder)
     engine = find_engine(Checkout.locate_current())
     load = [engine.engine, "load", "--quiet", "--input", str(archive)]
     subprocess.run(load, env=engine.variables, check=True, stdout=subprocess.DEVNULL)
     instances = (
-        Application("eco2-bench-old", folder / "old", app_image=reference, for_tests=False),
+        Application(
+            "eco2-bench-old", folder / "old", app_image=reference, redis_script=folder / REDIS_SCRIPT, for_tests=False
+        ),
         Application("eco2-bench-new", folder / "new", for_tests=False),
     )
     for instance in instances:
         stack.enter_context(instance)
         costs(instance, WARM_UP_SECONDS)
-    return [partial(costs, instance, SECONDS) for instance in instances]
+    return instances
 
 
-def startup_samplers(folder: Path, _: ExitStack) -> list[Callable[[], Costs]]:
+def startup_samplers(folder: Path) -> list[Callable[[], Costs]]:
     """Unpacks the image of ``folder`` and this checkout's. Returns a function for each that measures a round."""
     sources = {"old": folder, "new": ROOT}
     return [starts.UnpackedImage(image_of(root)[1], folder / name).starts for name, root in sources.items()]
 
 
 def export(commit: str, folder: Path) -> None:
-    """Writes a commit's ``app`` into ``folder``."""
-    archived = subprocess.run(["git", "archive", commit, "app"], cwd=ROOT, check=True, stdout=subprocess.PIPE)
+    """Writes a commit's ``app`` and Redis settings into ``folder``."""
+    archived = subprocess.run(
+        ["git", "archive", commit, "app", REDIS_SCRIPT], cwd=ROOT, check=True, stdout=subprocess.PIPE
+    )
     subprocess.run(["tar", "--extract", "--directory", folder], input=archived.stdout, check=True)
 
 
@@ -121,6 +135,11 @@ def costs(instance: Application, seconds: int) -> Costs:
     }
 
 
+def highest_rate(instance: Application) -> Costs:
+    time.sleep(2 * REST_SECONDS)  # let the other instance's rewards finish
+    return {"completed": measure_highest_rate(instance.url(application.GATEWAY, 8080), instance.model)}
+
+
 def cpu_seconds(instance: Application) -> Costs:
     """Returns the CPU seconds used so far, by container."""
     services = (application.GATEWAY, *application.APP_SERVICES[1:], *STORES)
@@ -135,7 +154,8 @@ def table(costs_by_name: dict[str, Costs], title: str) -> str:
     """Formats the results without negligible rows. The last column is the ratio of the second value to the first."""
     old, now = costs_by_name.values()
     rows = {name: (old[name], now[name]) for name in old if max(old[name], now[name]) >= 0.1}
-    rows["all"] = sum(old.values()), sum(now.values())
+    if len(old) > 1:
+        rows["all"] = sum(old.values()), sum(now.values())
     lines = [f"{title:20}" + "".join(f"{name:>16}" for name in (*costs_by_name, "ratio"))]
     lines += [f"{name:20}{first:16.2f}{second:16.2f}{second / first:16.2f}" for name, (first, second) in rows.items()]
     return "\n".join(lines) + "\n"

@@ -91,11 +91,8 @@ def rate() -> Iterator[Figure]:
     """Measures the maximum throughput: each client sends its next photo as soon as it has an answer."""
 
     def measure_round() -> Round:
-        with lab_model(lab_stack().shell).set(vision_seconds=0.1, answer_seconds=0.1):
-            body = Body(FORM_TYPE, form(photo()))
-            start = time.monotonic()
-            scans = asyncio.run(load(body, count=BURST, per_second=1e6, clients=RATE_CLIENTS))
-            return {"rate": sum(scan.done is not None for scan in scans) / (time.monotonic() - start)}
+        shell = lab_stack().shell
+        return {"rate": measure_highest_rate(shell.environment["API_URL"], lab_model(shell))}
 
     yield Figure(
         SCANS_A_SECOND,
@@ -103,6 +100,14 @@ def rate() -> Iterator[Figure]:
         measure_contenders({OURS: measure_round})["rate"],
         note=f"{NOTE}, model 0.2 s, {RATE_CLIENTS} clients",
     )
+
+
+def measure_highest_rate(url: str, model: ModelControl) -> float:
+    with model.set(vision_seconds=0.1, answer_seconds=0.1):
+        body = Body(FORM_TYPE, form(photo()))
+        start = time.monotonic()
+        scans = asyncio.run(load(body, count=BURST, per_second=1e6, clients=RATE_CLIENTS, url=url))
+        return sum(scan.done is not None for scan in scans) / (time.monotonic() - start)
 
 
 def burst() -> Iterator[Figure]:
@@ -182,10 +187,10 @@ def rewards() -> Iterator[Figure]:
         yield Figure(f"rewards: {name}", unit, values, goal, f"{per_second} scans/s, the model's time left out")
 
 
-async def load(body: Body, *, count: int, per_second: float, clients: int | None = None) -> list[Scan]:
+async def load(body: Body, *, count: int, per_second: float, clients: int | None = None, url: str = "") -> list[Scan]:
     """Posts scans at a fixed rate and follows their event streams, with at most ``clients`` scans in flight."""
     free = asyncio.Semaphore(clients or count)
-    async with concurrent_client(lab_stack().shell.environment["API_URL"], "bench", TIMEOUT_SECONDS) as http:
+    async with concurrent_client(url or lab_stack().shell.environment["API_URL"], "bench", TIMEOUT_SECONDS) as http:
 
         async def send_one(_: int) -> Scan:
             async with free:

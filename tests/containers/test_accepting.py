@@ -25,7 +25,6 @@ from app.state.record import OUTBOX, Reason, Status, Step, encode_error_field, t
 from app.state.scans import (
     KeyReused,
     NewScan,
-    NotOnDisk,
     OutboxFull,
     ScanStore,
     TooManyOpenScans,
@@ -46,7 +45,6 @@ class ApiPods:
     redis: Redis
     settings: RedisSettings
     limits: UserLimits
-    waits_for_disk: bool = False
     outbox_max_entries: int = 1000
 
     @asynccontextmanager
@@ -57,7 +55,6 @@ class ApiPods:
                 redis,
                 ttl_seconds=600,
                 outbox_max_entries=self.outbox_max_entries,
-                waits_for_disk=self.waits_for_disk,
                 limits=self.limits,
             )
 
@@ -223,40 +220,6 @@ def test_limit_counters_expire_and_omit_user_id(pods: ApiPods) -> None:
         assert pods.redis.ttl(key) == pytest.approx(DAY_SECONDS, abs=60)
 
 
-@pytest.fixture
-def fsync_disabled(pods: ApiPods) -> Iterator[None]:
-    """Disables fsync, so that Redis cannot confirm that a write is on disk."""
-    pods.waits_for_disk = True
-    before = pods.redis.config_get("appendfsync")["appendfsync"]
-    pods.redis.config_set("appendfsync", "no")
-    yield
-    pods.redis.config_set("appendfsync", before)
-
-
-@pytest.mark.usefixtures("fsync_disabled")
-def test_idempotent_retry_waits_for_fsync(pods: ApiPods) -> None:
-    first = str(uuid.uuid4())
-    for task_id in (first, str(uuid.uuid4())):
-        with pytest.raises(NotOnDisk):
-            pods.accept(key="first", task_id=task_id)
-    pods.redis.config_set("appendfsync", "everysec")
-    assert pods.accept(key="first") == first
-    assert pods.redis.xlen(OUTBOX) == 1
-
-
-@pytest.mark.usefixtures("fsync_disabled")
-def test_fsync_wait_is_repeated_after_reconnect(pods: ApiPods) -> None:
-    def waiting() -> list[str]:
-        return [client["id"] for client in pods.redis.client_list() if client["cmd"] == "waitaof"]
-
-    with ThreadPoolExecutor() as threads:
-        future = threads.submit(pods.accept)
-        [connection] = wait_for("the wait for the disk", waiting, every_seconds=0.01)
-        assert pods.redis.client_kill_filter(_id=connection) == 1
-    assert isinstance(future.exception(), NotOnDisk)
-    assert pods.redis.xlen(OUTBOX) == 1
-
-
 def refusal_of(response: httpx.Response) -> tuple[str, int]:
     assert response.status_code == 429, response.text
     return response.json()["type"].rpartition(":")[2], int(response.headers["Retry-After"])
@@ -269,7 +232,7 @@ def test_api_enforces_configured_user_limits(
     large = tmp_path / "large.jpg"
     large.write_bytes(photo.read_bytes() + bytes(9_000_000))
     key = {"Idempotency-Key": "first"}
-    with application.env(API, USER_OPEN_SCANS="1", USER_SCANS_PER_DAY="2", REDIS_WAITAOF="true"):
+    with application.env(API, USER_OPEN_SCANS="1", USER_SCANS_PER_DAY="2"):
         wait_for("the gateway to find the API", lambda: scans.http.get("/openapi.json").is_success)
         with model.set(vision_seconds=15.0):
             first = scans.post(photo, "eager", **key).json()["task_id"]

@@ -196,7 +196,7 @@ def play(application, monkeypatch):
     settings = BrokerSettings(rabbitmq_host="unused", rabbitmq_username="unused", rabbitmq_password="unused")
     monkeypatch.setitem(vars(app), "publisher", Publisher(settings))
     api_client = redis.asyncio.Redis(**address)
-    api = ScanStore(api_client, ttl_seconds=TTL_SECONDS, outbox_max_entries=1, waits_for_disk=False)
+    api = ScanStore(api_client, ttl_seconds=TTL_SECONDS, outbox_max_entries=1)
 
     def play_seed(seed):
         scenario = Scenario(seed, state, api, loop.run_until_complete)

@@ -15,7 +15,6 @@ import pytest
 
 from app.messaging.failures import Postponed
 from app.steps.chain import ANSWER_FORM, CLASSIFICATION_FORM
-from lab.clients.processes import kill_processes
 from tests.common.clients import Json, ModelControl, Scans, wait_for
 from tests.common.load import ENDS, Load
 from tests.common.processes import frozen
@@ -78,22 +77,6 @@ def wait_until_answered(model: ModelControl) -> None:
     wait_for("the model's answers", lambda: model.read_counters()["counters"]["in_flight"] == 0, TIMEOUT_SECONDS)
 
 
-def kill_redis(application: Application) -> None:
-    """Kills Redis once all acknowledged writes are in its file.
-
-    With a slow disk, up to two seconds of writes are only in memory. docs/reference/limits.md describes that limit.
-    """
-    processes = application.processes("redis")
-    with application.redis() as store:
-
-        def has_written() -> bool:
-            about = store.info("persistence")
-            return not about["aof_buffer_length"] and not about["aof_pending_bio_fsync"]
-
-        wait_for("Redis to have written all", has_written, every_seconds=0.005)
-        kill_processes(processes)
-
-
 def test_redis_outage_is_reported_and_loses_no_scan(
     scans: Scans, photo: Path, model: ModelControl, application: Application
 ) -> None:
@@ -109,7 +92,7 @@ def test_redis_outage_is_reported_and_loses_no_scan(
                 assert scans.http.get("/livez").status_code == 200, "the Redis outage failed the liveness check"
             wait_for("Redis to be back", lambda: scans.http.get("/readyz").status_code == 200)
             just_taken = [scans.submit(photo) for _ in range(4)]
-            kill_redis(application)
+            application.kill("redis")
         wait_for("Redis to be back", lambda: scans.http.get("/readyz").status_code == 200)
     impolite = [str(post) for post in load.refused if not post.has_retry_after]
     assert not impolite, f"POSTs failed without a retryable response: {impolite}"
@@ -123,9 +106,7 @@ def test_redis_outage_is_reported_and_loses_no_scan(
     [pytest.param("", marks=pytest.mark.long), "*1\r\n$5\r\nMULTI\r\n*2\r\n$3\r\nDEL\r\n$40\r\ntask"],
     ids=["zeros", "torn"],
 )
-def test_redis_starts_with_damaged_aof_and_saves_its_tail(
-    scans: Scans, photo: Path, application: Application, begun: str
-) -> None:
+def test_redis_starts_with_damaged_aof(scans: Scans, photo: Path, application: Application, begun: str) -> None:
     task_id = scans.submit(photo)
     scans.finish(task_id)
     # exec needs a running container. While clients are paused, Redis appends nothing after the corrupted data.
@@ -139,7 +120,6 @@ def test_redis_starts_with_damaged_aof_and_saves_its_tail(
         application.kill("redis")
         wait_for("the repair", lambda: f"{len(begun) + 600} bytes were moved" in application.logs("redis"))
     assert scans.status(task_id)["status"] == "completed"
-    assert application.exec("redis", "wc", "-c", "/data/damaged.aof").stdout.split()[0] == str(len(begun) + 600)
 
 
 @pytest.mark.long

@@ -14,7 +14,8 @@ from tests.common.clients import ModelControl, Scans, wait_for
 from tests.common.load import Load, percentile
 from tests.common.rewards import assert_all_granted_once, assert_granted, submit, submit_until_accepted
 from tests.containers.support.application import API, Application
-from tests.containers.support.replicated import SENTINELS, SentinelGroup, other_servers, replicated
+from tests.containers.support.disks import Disk
+from tests.containers.support.replicated import SENTINELS, SERVERS, SentinelGroup, other_servers, replicated
 
 pytestmark = [pytest.mark.rabbitmq, pytest.mark.usefixtures("clean_queues")]
 
@@ -146,8 +147,37 @@ def test_refused_switchover_rejects_no_scan(group: SentinelGroup, scans: Scans, 
 
 
 @pytest.mark.long
-def test_switchover_rejects_no_scan_with_limits_and_fsync(
-    application: Application, scans: Scans, tmp_path: Path
-) -> None:
-    with replicated(application, tmp_path / "redis", REDIS_WAITAOF="true", USER_SCANS_PER_DAY="1000") as group:
+def test_switchover_rejects_no_scan_with_limits(application: Application, scans: Scans, tmp_path: Path) -> None:
+    with replicated(application, tmp_path / "redis", USER_SCANS_PER_DAY="1000") as group:
         switch_over_under_load(group, scans)
+
+
+@pytest.mark.long
+@pytest.mark.privileged
+def test_disk_that_stalls_for_three_seconds_starts_no_failover(
+    application: Application, scans: Scans, photo: Path, tmp_path: Path
+) -> None:
+    (tmp_path / "data").mkdir()
+    with Disk(tmp_path / "data", tmp_path) as disk, replicated(application, tmp_path / "redis", disk.folder) as group:
+        with Load(scans, per_second=5, seconds=25, photo=photo) as load:
+            for _ in range(3):
+                accepted = len(load.accepted)
+                wait_for("more scans", lambda accepted=accepted: len(load.accepted) > accepted + 15)
+                with disk.stalled():
+                    time.sleep(3)
+        assert_all_complete(load)
+        assert group.primary() == "server-0"
+        assert not any("+try-failover" in application.logs(sentinel) for sentinel in SENTINELS)
+        sys.stdout.write(f"{len(load.refused)} of {len(load.posts)} refused\n")
+
+
+@pytest.mark.long
+def test_deleted_data_leaves_the_files_of_every_server(group: SentinelGroup, application: Application) -> None:
+    def list_holders() -> list[str]:
+        found = (application.exec(server, "grep", "-rl", "a-secret", "/data", check=False).stdout for server in SERVERS)
+        return [files for files in found if files]
+
+    assert group.redis_cli(group.primary(), "set", "photo", "a-secret") == "OK"
+    wait_for("a copy on each server", lambda: len(list_holders()) == len(SERVERS))
+    assert group.redis_cli(group.primary(), "del", "photo") == "1"
+    wait_for("the copies to leave", lambda: not list_holders())

@@ -21,11 +21,12 @@ from app.state.record import (
     worker_heartbeat_key,
 )
 from app.state.reopening import ReopeningStore, ReopenResult
-from app.state.resuming import ResumeResult, ResumingStore
+from app.state.resuming import ResumeResult, ResumingStore, ScanMessage
 from app.state.scans import NewScan, ScanStore
 from app.state.steps import Lease, LeaseResult, StepStore
 
 TTL_SECONDS = 3600
+INPUT_SECONDS = 50 * 60
 FIRST, SECOND, *_ = WORKER_STEPS
 NOTICE = {"code": "model_unavailable"}
 
@@ -51,7 +52,7 @@ class Stores:
 
     async def _accept(self, scan):
         async with redis.asyncio.Redis(**self._address) as client:
-            store = ScanStore(client, ttl_seconds=TTL_SECONDS, outbox_max_entries=9, waits_for_disk=False)
+            store = ScanStore(client, ttl_seconds=TTL_SECONDS, outbox_max_entries=9)
             return await store.accept(str(uuid.uuid4()), scan)
 
     def begin(self, task_id, step=FIRST):
@@ -163,10 +164,50 @@ def test_running_delayed_and_failed_scans_are_in_no_queue(stores):
     running, delayed, failed, advanced = (stores.accept() for _ in range(4))
     stores.begin(running)
     for seconds in (600, 0):
-        stores.resuming.report_absences({delayed: seconds})
+        stores.resuming.report_absences({ScanMessage(delayed, 1): seconds})
     stores.endings.fail(failed, Reason.INTERNAL)
     stores.steps.finish(stores.begin(advanced), {}, [])
     assert [(scan.task_id, scan.position) for scan in stores.resuming.list_queued()] == [(advanced, 2)]
+
+
+def test_report_of_a_later_message_does_not_hide_a_step_that_redis_has_lost(stores):
+    task_id = stores.accept()
+    stores.steps.finish(stores.begin(task_id), {}, [])
+    stores.resuming.report_absences({ScanMessage(task_id, len(WORKER_STEPS) + 1): 10**9})
+    stores.search()
+    assert stores.redis.xlen(OUTBOX) == 1
+
+
+def read_input(stores, task_id):
+    fields = stores.redis.hmget(task_key(task_id), "image_url", "user_input")
+    return {value for value in (stores.redis.get(photo_key(task_id)), *fields) if value}
+
+
+@pytest.mark.parametrize("picture", [{"photo": b"jpeg"}, {"image_url": "https://example.com/can.jpg"}])
+@pytest.mark.parametrize("state", ["queued", "failed", "reopened"])
+def test_input_is_deleted_50_minutes_after_the_scan_was_accepted(stores, picture, state):
+    task_id = stores.accept(user_input="Is this mine?", **picture)
+    assert stores.redis.ttl(photo_key(task_id)) <= INPUT_SECONDS
+    stores.redis.hincrby(task_key(task_id), "created_at", -(INPUT_SECONDS - 300) * 1000)
+    if state != "queued":
+        stores.endings.fail(task_id, Reason.INTERNAL)
+    if state == "reopened":
+        assert stores.reopening.reopen(task_id) is ReopenResult.REOPENED
+    stores.search()
+    assert len(read_input(stores, task_id)) == 2
+    stores.redis.hincrby(task_key(task_id), "created_at", -300 * 1000)
+    stores.search()
+    assert read_input(stores, task_id) == set()
+
+
+def test_step_learns_that_its_input_has_expired_and_does_not_wait_beyond_that(stores):
+    task_id = stores.accept(user_input="Is this mine?", photo=b"jpeg")
+    stores.redis.hincrby(task_key(task_id), "created_at", -(INPUT_SECONDS - 120) * 1000)
+    lease = stores.begin(task_id)
+    assert not lease.has_input_expired
+    assert stores.steps.wait(lease, 180, NOTICE, has_called=True, is_interrupted=False) == "late"
+    stores.redis.hincrby(task_key(task_id), "created_at", -120 * 1000)
+    assert stores.begin(task_id).has_input_expired
 
 
 def test_scan_that_has_moved_is_not_resumed(stores):
@@ -203,7 +244,7 @@ def test_scan_fails_when_its_fourth_message_is_lost(stores):
 def test_waiting_scan_is_given_up_only_if_its_worker_reports_waits(stores, is_reported, status):
     task_id = stores.accept(interruptions=1)
     if is_reported:
-        stores.resuming.report_absences({task_id: 0})
+        stores.resuming.report_absences({ScanMessage(task_id, 1): 0})
     for _ in range(4):
         stores.search()
     assert (stores.read(task_id).status, stores.redis.xlen(OUTBOX)) == (status, 0)

@@ -3,20 +3,13 @@
 -- Returns a refusal or the scan's id, which may be that of an earlier request with the same key.
 local task, idempotency, record, id, ttl = keys.task, keys.idempotency, args.record, args.record.id, args.ttl
 
--- A no-op write, because WAITAOF waits only for changes up to its own connection's last write.
-local function rewrite(key)
-  redis.call('PEXPIREAT', key, redis.call('PEXPIRETIME', key))
-end
-
 -- This is a retry of a call whose response was lost.
 if redis.call('EXISTS', task) == 1 then
-  rewrite(task)
   return id
 end
 local first, its_digest = (idempotency and redis.call('GET', idempotency) or ''):match('^(%S+) (%S+)')
 -- An earlier release writes "claim" here while it reads a request.
 if first and first ~= 'claim' then
-  rewrite(idempotency)
   return its_digest == args.digest and first or 'key reused'
 end
 local refusal, ended = limit_reached()
@@ -31,7 +24,7 @@ record.created_at, record.updated_at = now, now
 set_fields(task, record)
 redis.call('EXPIRE', task, ttl + GRACE_SECONDS)
 if payload ~= '' then
-  redis.call('SET', keys.photo, payload, 'EX', ttl)
+  redis.call('SET', keys.photo, payload, 'EX', math.min(ttl, INPUT_SECONDS))
 end
 into_outbox(keys.outbox, id, 'traceparent', record.traceparent)
 if idempotency then

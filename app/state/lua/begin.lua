@@ -1,10 +1,11 @@
 -- Takes a step's lease and returns the step's input.
 --
 -- Returns {'gone'}, {'failed'}, {'done'}, {'busy'}, {'suspect'}, {'not its turn'} or {'begun', fencing number,
--- counts (JSON), {user, image URL, question, language}, photo, output of each earlier step}.
+-- fields of the lease (JSON), {user, image URL, question, language}, photo, output of each earlier step}.
 local task, step, ttl = keys.task, keys.step, args.ttl
 
-local status, shown_step, progress = unpack(redis.call('HMGET', task, 'status', 'step', 'progress'))
+local status, shown_step, progress, created_at =
+  unpack(redis.call('HMGET', task, 'status', 'step', 'progress', 'created_at'))
 if not status then
   return {'gone'}
 end
@@ -28,7 +29,7 @@ if owner and (owner ~= args.owner or tonumber(expiry) <= now_ms()) then
   redis.call('HDEL', step, 'owner', 'until')
   redis.call('EXPIRE', step, ttl)
 end
-local counts = {}
+local counts = {has_input_expired = has_input_expired(created_at)}
 for i, count in ipairs(redis.call('HMGET', step, unpack(STEP_COUNTS))) do
   counts[STEP_COUNTS[i]] = tonumber(count or 0)
 end

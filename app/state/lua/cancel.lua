@@ -6,8 +6,7 @@ if not is_unfinished(redis.call('HGET', keys.task, 'status')) then
   return false
 end
 -- Delete first: a full Redis refuses a script's writes only until one write has succeeded.
-redis.call('DEL', keys.photo)
-redis.call('HDEL', keys.task, 'image_url')
+delete_input(keys.task, keys.photo)
 redis.call('SET', keys.mark, 1, 'EX', 2 * args.ttl)
 change(keys.task, {status = 'failed', error = args.error}, args.ttl)
 return true

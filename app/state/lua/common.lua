@@ -10,6 +10,10 @@ local WEBHOOKS_MAX = 10000
 -- An unfinished scan's record outlives its ttl by this time, in which the API fails the scan (app/api/_resumer.py).
 local GRACE_SECONDS = 600
 
+-- A scan's photo, image URL and question are deleted this long after it was accepted, whatever its ttl. The page promises
+-- an hour. The rest of that is for the API's next search, and for the next rewrite of Redis' files.
+local INPUT_SECONDS = 3000
+
 local STEP_COUNTS = {'losses', 'retries', 'waits', 'interruptions', 'probed'}
 
 local function is_unfinished(status)
@@ -19,6 +23,15 @@ end
 local function now_ms()
   local time = redis.call('TIME')
   return time[1] * 1000 + math.floor(time[2] / 1000)
+end
+
+local function has_input_expired(created_at)
+  return now_ms() >= created_at + INPUT_SECONDS * 1000
+end
+
+local function delete_input(task, photo)
+  redis.call('DEL', photo)
+  redis.call('HDEL', task, 'image_url', 'user_input')
 end
 
 local function set_fields(hash, fields)

@@ -24,7 +24,7 @@ for _, fields in ipairs(args.changes) do
   fields.progress = math.max(fields.progress or 0, tonumber(progress))
   change(task, fields, ttl)
 end
-if args.drops_photo then
-  redis.call('DEL', keys.photo)
+if args.drops_input then
+  delete_input(task, keys.photo)
 end
 return 'stored'

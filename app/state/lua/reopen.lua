@@ -21,7 +21,6 @@ for _, step in ipairs(keys.steps) do
 end
 redis.call('HDEL', task, 'error', 'resumptions')
 redis.call('HINCRBY', task, 'attempt', 1)
--- Its deadline counts from this time.
-change(task, {status = 'queued', step = 'pending', progress = 0, created_at = now_ms()}, ttl)
+change(task, {status = 'queued', step = 'pending', progress = 0}, ttl)
 into_outbox(keys.outbox, args.task_id, 'trace_link', redis.call('HGET', task, 'traceparent'))
 return 'reopened'

@@ -17,7 +17,7 @@ set_fields(step, args.counts)
 if not notice then
   return 'stored'
 end
-if now_ms() + args.seconds * 1000 > record[1] + ttl * 1000 then
+if now_ms() + args.seconds * 1000 > record[1] + math.min(ttl, INPUT_SECONDS) * 1000 then
   return 'late'
 end
 if record[2] ~= notice then

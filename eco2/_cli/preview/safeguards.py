@@ -18,7 +18,7 @@ _WORDS = Names(
 )
 """A name with one of these words is a safeguard."""
 _PHRASES = Names(
-    availability="*highAvailability* *multiAz* *waitAof*",
+    availability="*highAvailability* *multiAz*",
     buckets="*publicAccessBlock*",
     expiry="*lifecycleConfiguration* lifecyclePolicy* *lifecycleRule*",
 )

@@ -1,10 +1,14 @@
 #!/bin/sh
 # Starts redis-server with this script's arguments, once the end of its append-only file in /data can be read.
 # A loss of power can leave zeros or half a command there, and Redis would refuse to start.
+# If REWRITE_SECONDS is set, deleted data leaves the server's files at that interval.
 set -eu
 
 folder=/data/appendonlydir
 manifest=$folder/appendonly.aof.manifest
+
+# A crash during a rewrite or a synchronisation leaves partial copies of the data.
+rm -f /data/temp-* $folder/temp-*
 
 if [ -s $manifest ]; then
     # Redis appends to the last file alone. With a manifest of only that one, the check does not read all data.
@@ -20,6 +24,10 @@ if [ -s $manifest ]; then
         fi
     fi
     rm $folder/last.manifest
+fi
+
+if [ -n "${REWRITE_SECONDS-}" ]; then
+    sh "$(dirname "$0")/redis-rewrite.sh" "$REWRITE_SECONDS" &
 fi
 
 exec redis-server "$@"

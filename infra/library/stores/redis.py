@@ -19,6 +19,7 @@ CONFIG_DIR = "/etc/redis"
 SECRET_DIR = "/run/secrets/redis"
 INCLUDE_KEY = "auth.conf"
 _START = Path(__file__).with_name("redis-start.sh")
+_REWRITE = Path(__file__).with_name("redis-rewrite.sh")
 _REWRITE_BYTES = 256 * 2**20
 """Redis loads a file of this size in about a second at startup, even if it contains only small writes."""
 
@@ -37,6 +38,8 @@ class RedisArgs(StoreArgs):
     """The arguments of ``Redis``. Clients connect to an ``external_host`` only over TLS."""
 
     settings: RedisSettings
+    rewrite_seconds: int = 0
+    """How often each server removes deleted data from its files. With 0, it does so only when they have grown."""
 
 
 class Redis(pulumi.ComponentResource):
@@ -71,7 +74,11 @@ def server(args: RedisArgs, name: str = COMPONENT) -> Server:
     return Server(
         component=COMPONENT,
         port=PORT,
-        files={"redis.conf": redis_config(args.settings), "start.sh": _START.read_text()},
+        files={
+            "redis.conf": redis_config(args.settings),
+            "start.sh": _START.read_text(),
+            _REWRITE.name: _REWRITE.read_text(),
+        },
         password=password,
         # Clients read the first key. The server includes the second as a file, which keeps it out of its arguments.
         secrets={PASSWORD_KEY: password, INCLUDE_KEY: password.apply(lambda value: f"requirepass {value}\n")},
@@ -95,9 +102,13 @@ def _build_redis_directives(memory: str) -> dict[str, object]:
     return {
         "dir": DATA_DIR,
         "appendonly": "yes",
-        "appendfsync": "everysec",
+        # Redis answers only after its fsync, so a crash undoes nothing that a client has seen. Concurrent writes share
+        # one fsync.
+        "appendfsync": "always",
         # The append-only file has all data, so snapshots would only add forks.
         "save": '""',
+        # A rewrite copies each page that changes meanwhile, so a shorter one needs less memory.
+        "rdbcompression": "no",
         # With Redis' default of 64 MB, a load of 2 MB/s would trigger a rewrite every 30 s, which delays clients.
         "auto-aof-rewrite-min-size": min(max_memory, _REWRITE_BYTES),
         "maxmemory": max_memory,
@@ -111,12 +122,18 @@ def _format_redis_config(directives: dict[str, object]) -> str:
     return "".join(f"{key} {value}\n" for key, value in directives.items())
 
 
+def build_script_variables(args: RedisArgs) -> dict[str, str]:
+    rewrites = {"REWRITE_SECONDS": str(args.rewrite_seconds)} if args.rewrite_seconds else {}
+    return {"PASSWORD_FILE": f"{SECRET_DIR}/{PASSWORD_KEY}", **rewrites}
+
+
 def container(args: RedisArgs) -> core.ContainerArgs:
     return core.ContainerArgs(
         name="redis",
         image=args.images.redis,
         image_pull_policy=args.images.pull_policy,
         command=["sh", f"{CONFIG_DIR}/start.sh", f"{CONFIG_DIR}/redis.conf"],
+        env=plain_env(build_script_variables(args)),
         ports=[core.ContainerPortArgs(name="redis", container_port=PORT)],
         resources=requirements(args.settings),
         security_context=container_context(),

@@ -23,10 +23,9 @@ from ..kubernetes.placement import off_nodes, one_per_node, spread
 from ..kubernetes.probes import by_connection, by_script
 from ..kubernetes.resources import Resources, amount, requirements
 from . import redis
-from .redis import CONFIG_DIR, PORT, SECRET_DIR, Redis, RedisArgs
+from .redis import CONFIG_DIR, PORT, Redis, RedisArgs
 from .store import (
     DATA_DIR,
-    PASSWORD_KEY,
     Server,
     _declare_stateful_set,
     pod_spec,
@@ -84,6 +83,7 @@ def files(max_memory: pulumi.Input[str]) -> dict[str, pulumi.Input[str]]:
     return {
         "redis.conf": derive(_build_config, max_memory),
         "start.sh": redis._START.read_text().replace(f"{DATA_DIR}/appendonlydir", f"{DATA_DIR}/{_AOF_FOLDER}"),
+        redis._REWRITE.name: redis._REWRITE.read_text(),
         **{script.name: script.read_text() for script in sorted(_SCRIPTS.glob("*.sh"))},
     }
 
@@ -230,7 +230,7 @@ class _SentinelGroup:
             "SERVERS": derive(" ".join, self.list_pod_addresses(self.servers, PORT)),
             "SENTINELS": derive(" ".join, self.list_pod_addresses(self.sentinels, SENTINEL_PORT)),
             "PRIMARY_NAME": self.name,
-            "PASSWORD_FILE": f"{SECRET_DIR}/{PASSWORD_KEY}",
+            **redis.build_script_variables(self.args),
         }
         container = redis.container(self.args)
         container.command = [*run, "start"]

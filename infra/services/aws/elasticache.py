@@ -9,7 +9,6 @@ from pulumi_aws.elasticache import ParameterGroup, ParameterGroupParameterArgs, 
 from ...config.aws import ROTATE, Aws
 from ...config.checks import check_store_password
 from ...config.settings import Redis
-from ...library.checks import SettingsError
 from ...library.stores.redis import PORT
 from .iam import TAGS
 from .private_access import private_access
@@ -26,13 +25,6 @@ class ElastiCacheArgs:
     settings: Aws
     redis: Redis
     protect: bool
-
-    def __post_init__(self) -> None:
-        if self.redis.waitaof:
-            raise SettingsError(
-                "redisWaitAof cannot be true with elasticacheNodeType: ElastiCache has no append-only file, and every "
-                "POST would fail."
-            )
 
 
 class ElastiCache(pulumi.ComponentResource):
@@ -71,7 +63,8 @@ class ElastiCache(pulumi.ComponentResource):
             transit_encryption_enabled=True,
             auth_token=args.redis.password.apply(PASSWORD_CHECK),
             auth_token_update_strategy=args.settings.elasticache_token_update or ROTATE,
-            snapshot_retention_limit=7,
+            # A snapshot would keep users' photos after they are deleted.
+            snapshot_retention_limit=0,
             apply_immediately=True,
             tags=TAGS,
             # A changed strategy also resends the password to AWS, so the strategy changes only on request.

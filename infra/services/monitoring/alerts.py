@@ -101,7 +101,7 @@ _MODEL = (
         name="ModelMisconfigured",
         expr="max by (cause) (scan_model_misconfigured) > 0",
         summary="The model rejects calls: {{ $labels.cause }}",
-        description="Affected scans wait until the model's configuration is fixed, and fail after an hour.",
+        description="Affected scans wait until the model's configuration is fixed, and fail after 50 minutes.",
     ),
     critical(
         name="ModelNotAnswering",
@@ -116,7 +116,7 @@ _MODEL = (
         ),
         lasting="5m",
         summary="The model {{ $labels.model }} answers no calls",
-        description="For five minutes, scans have waited and no worker has got an answer. Scans fail after an hour.",
+        description="For five minutes, scans have waited and no worker has got an answer. Scans fail after 50 minutes.",
     ),
 )
 

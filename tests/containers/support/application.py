@@ -105,14 +105,22 @@ class Application:
     """One instance of the application, with its own containers, volumes, passwords and ports."""
 
     def __init__(
-        self, name: str, folder: Path, event_bus: str = "rabbitmq", *, app_image: str = "", for_tests: bool = True
+        self,
+        name: str,
+        folder: Path,
+        event_bus: str = "rabbitmq",
+        *,
+        app_image: str = "",
+        redis_script: Path | None = None,
+        for_tests: bool = True,
     ) -> None:
         """``app_image`` overrides this checkout's image for the services in ``APP_SERVICES``.
 
-        ``for_tests`` enables fault injection and tracing.
+        ``redis_script`` overrides compose/redis.sh. ``for_tests`` enables fault injection and tracing.
         """
         self.name = name
         self._app_image = app_image
+        self._redis_script = redis_script
         file = folder / variables.NAME
         self._variables = variables.ensure_passwords(file, ROOT / "compose.yaml")
         free = free_ports(name)
@@ -453,6 +461,11 @@ class Application:
         """Returns the name of the service's image, which depends on the engine."""
         return str(self._inspect(service)["Config"]["Image"])
 
+    def volume_folder(self, service: str, path: str) -> Path:
+        """Returns the folder on this machine that the service mounts at ``path``."""
+        [mount] = (mount for mount in self._inspect(service)["Mounts"] if mount["Destination"] == path)
+        return Path(mount["Source"])
+
     def exit_code(self, service: str) -> int:
         """Returns the exit code of the service's stopped container."""
         return int(self._inspect(service)["State"]["ExitCode"])
@@ -497,6 +510,9 @@ class Application:
             # Every version has these commands. The first two releases cannot run `celery -A app worker`.
             services[WORKER]["command"] = ["python", "-m", "app.worker", "scan"]
             services[REWARDS]["command"] = ["python", "-m", "app.worker", "reward"]
+        if self._redis_script:
+            mount = f"{self._redis_script}:/srv/redis.sh:ro,z"
+            services["redis"] |= {"volumes": [mount], "entrypoint": "sh /srv/redis.sh"}
         origin = yaml.safe_load((ROOT / "compose.yaml").read_text())["services"]
         for second, first in SECOND.items():
             # With "extends", the second container would also inherit the first one's ports.
@@ -509,6 +525,8 @@ class Application:
     # Health.
 
     def is_ready(self, service: str) -> bool:
+        if service == "redis":
+            return self.is_ready(API)
         return self._page(service, "readyz").status_code == 200
 
     def _wait_until_ready(self, *services: str) -> None:

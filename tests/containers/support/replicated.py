@@ -18,6 +18,8 @@ SENTINELS = {f"sentinel-{index}": 27000 + index for index in range(3)}
 
 _NAME = "scans"
 _FOLDER = "/etc/redis"
+_REWRITE_SECONDS = 5
+"""This is far less than in a stack, so that rewrites coincide with the tests' faults."""
 _DEFAULT_INFO_MS = 10_000
 _QUICK_INFO_MS = 500
 """How often Sentinels poll the servers. They promote no replica whose last answer is three periods old."""
@@ -102,7 +104,12 @@ def _addresses(ports: dict[str, int]) -> list[str]:
     return [f"redis:{port}" for port in ports.values()]
 
 
-def _service(name: str, image: str, folder: Path) -> Json:
+def _service(name: str, image: str, folder: Path, disk: Path | None = None) -> Json:
+    data = "/data"
+    if disk and name in SERVERS:
+        (disk / name).mkdir()
+        (disk / name).chmod(0o777)
+        data = f"{disk / name}:/data:z"
     return {
         "image": image,
         "user": "redis",
@@ -114,14 +121,20 @@ def _service(name: str, image: str, folder: Path) -> Json:
             "POD_NAME": name,
             "PRIMARY_NAME": _NAME,
             "PASSWORD_FILE": f"{_FOLDER}/password",
+            "REWRITE_SECONDS": str(_REWRITE_SECONDS),
         },
-        "volumes": [f"{folder}:{_FOLDER}:ro,z", "/data"],
+        "volumes": [f"{folder}:{_FOLDER}:ro,z", data],
     }
 
 
 @contextmanager
-def replicated(application: Application, folder: Path, **variables: str) -> Iterator[SentinelGroup]:
-    """Switches the application to the replicated Redis during the block. ``variables`` are added to its services."""
+def replicated(
+    application: Application, folder: Path, disk: Path | None = None, **variables: str
+) -> Iterator[SentinelGroup]:
+    """Switches the application to the replicated Redis during the block. ``variables`` are added to its services.
+
+    With ``disk``, each server keeps its files in a folder there.
+    """
     folder.mkdir()
     folder.chmod(0o755)
     password = application.redis().get_connection_kwargs()["password"]
@@ -132,7 +145,7 @@ def replicated(application: Application, folder: Path, **variables: str) -> Iter
     image = application.image("redis")
     with (
         application.healthy_afterwards(),
-        application.extra_services({name: _service(name, image, folder) for name in SERVERS | SENTINELS}),
+        application.extra_services({name: _service(name, image, folder, disk) for name in SERVERS | SENTINELS}),
         application.env(API, WORKER, REWARDS, **variables),
     ):
         group = SentinelGroup(application)

@@ -116,6 +116,7 @@ class FakeSteps:
     notice: Mapping[str, str] = field(default_factory=dict)
     ended: int = 0
     erased: bool = False
+    has_input_expired: bool = False
 
     @contextmanager
     def lease(self, task_id: str, step: str, progress: int, *, with_photo: bool) -> Iterator[Lease | LeaseResult]:
@@ -130,6 +131,7 @@ class FakeSteps:
                     waits=len(self.waits),
                     interruptions=self.interruptions,
                     probed=self.probed,
+                    has_input_expired=self.has_input_expired,
                     given=self.given,
                 )
             else:
@@ -138,11 +140,11 @@ class FakeSteps:
             self.ended += 1
 
     def finish(
-        self, lease: Lease, output: Mapping[str, Any], changes: Sequence[Change], *, drops_photo: bool = False
+        self, lease: Lease, output: Mapping[str, Any], changes: Sequence[Change], *, drops_input: bool = False
     ) -> FinishResult:
         if self.fault:
             raise self.fault
-        self.stored.append((dict(output), list(changes), drops_photo))
+        self.stored.append((dict(output), list(changes), drops_input))
         return self.ending
 
     def release(self, lease: Lease, *, uses_retry: bool = False) -> None:

@@ -83,8 +83,8 @@ may_lead() {
         say "The Sentinels name this server, but its volume is not the primary's. Waiting for a replica to take over."
         return 1
     fi
-    # A crash may have cost the end of the file, which the replicas still have. The Sentinels pass over a replica that
-    # was cut off for too long, so the wait has an end.
+    # The Sentinels may be about to promote a replica, and a damaged file may lack writes that the replicas have. The
+    # Sentinels pass over a replica that was cut off for too long, so the wait has an end.
     : "${patience:=$(($(now) + SUCCESSOR_SECONDS))}"
     if successor_is_possible && [ "$(now)" -lt "$patience" ]; then
         say "This server was the primary. Waiting for a replica to take over."
@@ -155,6 +155,7 @@ start() {
     renew_sentinels_connections "$HERE" &
     expire_old_password "$HERE" &
     rm $WAITING
+    export PORT
     exec sh "$FILES/start.sh" $CONFIG
 }
 

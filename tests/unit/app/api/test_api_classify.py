@@ -8,7 +8,7 @@ from PIL import Image
 from redis.exceptions import ConnectionError, OutOfMemoryError
 
 from app.state.record import idempotency_key
-from app.state.scans import NotOnDisk, OutboxFull, TooManyOpenScans, TooManyScansPerDay, UserLimits
+from app.state.scans import OutboxFull, TooManyOpenScans, TooManyScansPerDay, UserLimits
 from tests.unit.app.conftest import Api
 
 ADDRESS = {"image_url": "https://example.com/can.jpg", "user_input": " 이건 뭔가요? "}
@@ -99,7 +99,7 @@ def test_missing_user_error_names_header(api: Api) -> None:
 
 @pytest.mark.parametrize(
     ("fault", "status"),
-    [(ConnectionError(), 503), (NotOnDisk(), 503), (OutOfMemoryError("OOM"), 429), (OutboxFull(), 429)],
+    [(ConnectionError(), 503), (OutOfMemoryError("OOM"), 429), (OutboxFull(), 429)],
 )
 def test_store_failure_returns_retry_after(api: Api, fault: Exception, status: int) -> None:
     api.scans.fault = fault

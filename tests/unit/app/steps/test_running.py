@@ -44,17 +44,26 @@ def test_erased_scan_message_is_not_dead_lettered(beginning: LeaseResult, failur
         run_step(fake_step(failure), store, "id", may_retry=True)
 
 
-def test_result_completes_scan_with_pending_reward_and_drops_photo() -> None:
+def test_result_completes_scan_with_pending_reward_and_drops_input() -> None:
     store = FakeSteps()
     run_step(fake_step(name=Step.ANSWER, result={"a": 1}), store, "id", may_retry=True)
-    [(_, [advance, completion], drops_photo)] = store.stored
-    assert drops_photo
+    [(_, [advance, completion], drops_input)] = store.stored
+    assert drops_input
     assert advance["progress"] < completion["progress"] == 100
     assert (completion["status"], completion["result"], completion["reward"]) == (
         "completed",
         '{"a": 1}',
         '{"status": "pending"}',
     )
+
+
+def test_step_does_not_run_without_the_expired_question() -> None:
+    step = fake_step(name=Step.ANSWER)
+    store = FakeSteps(has_input_expired=True, ending=FinishResult.FAILED)
+    with pytest.raises(PermanentFailure):
+        run_step(step, store, "id", may_retry=True)
+    assert [error["code"] for error in store.errors] == ["input_expired"]
+    step.work.assert_not_called()
 
 
 def test_duplicate_of_finished_step_returns_stored_output() -> None:

@@ -9,12 +9,14 @@ from redis import RedisError
 
 from app import clients, tasks, topology
 from app.messaging.failures import PermanentFailure, TemporaryFailure
+from app.state.resuming import ScanMessage
 from app.steps.running import StepOutcome
 from app.worker._absences import AbsenceReporter
 from tests.unit.app.brokers import FakeBroker, work
 from tests.unit.app.conftest import FakeSteps
 
 SCAN = "f3f1a4c2-7b1e-4c0b-9a55-0d7d7f0f5f10"
+VISION, REWARD = ScanMessage(SCAN, 1), ScanMessage(SCAN, len(topology.CHAIN))
 DAY_SECONDS = 86400
 
 
@@ -57,21 +59,21 @@ def report(reporter, store):
 def test_held_message_is_reported_from_the_second_report_on(reporter, store, held):
     held += [{"task": topology.VISION.name, "args": [SCAN]}, {"task": topology.REPLAY_TASK.name, "args": []}]
     assert report(reporter, store) == {}
-    assert report(reporter, store).keys() == {SCAN}
+    assert report(reporter, store).keys() == {VISION}
     held.clear()
     assert report(reporter, store) == {}
 
 
 def test_retry_is_reported_once_with_its_delay(reporter, store, run_reward):
     run_reward(TemporaryFailure("Character is unavailable"))
-    assert 0 < report(reporter, store)[SCAN] <= topology.REWARD_LADDER[0].delay.total_seconds()
+    assert 0 < report(reporter, store)[REWARD] <= topology.REWARD_LADDER[0].delay.total_seconds()
     assert report(reporter, store) == {}
 
 
 @pytest.mark.parametrize("error", [None, PermanentFailure("refused")], ids=["handed to Kafka", "dead-lettered"])
 def test_settled_reward_is_never_due_again(reporter, store, run_reward, error):
     run_reward(error)
-    assert report(reporter, store)[SCAN] > DAY_SECONDS
+    assert report(reporter, store)[REWARD] > DAY_SECONDS
 
 
 def test_requeued_reward_is_not_reported(reporter, store, run_reward):
@@ -82,7 +84,7 @@ def test_requeued_reward_is_not_reported(reporter, store, run_reward):
 def test_report_is_repeated_after_a_redis_outage(reporter, store, run_reward):
     run_reward(None)
     store.report_absences.side_effect = [RedisError(), None]
-    assert report(reporter, store).keys() == report(reporter, store).keys() == {SCAN}
+    assert report(reporter, store).keys() == report(reporter, store).keys() == {REWARD}
     assert report(reporter, store) == {}
 
 
@@ -91,14 +93,14 @@ def test_stopping_worker_sends_its_last_report(store, run_reward):
     with reporter:
         run_reward(None)
     signals.task_postrun.disconnect(reporter.record_attempt)
-    assert store.report_absences.call_args.args[0].keys() == {SCAN}
+    assert store.report_absences.call_args.args[0].keys() == {REWARD}
 
 
 def test_held_message_does_not_shorten_a_longer_absence(reporter, store, held, run_reward):
     held.append({"task": topology.REWARD_TASK.name, "args": [{"task_id": SCAN}]})
     report(reporter, store)
     run_reward(None)
-    assert report(reporter, store)[SCAN] > DAY_SECONDS
+    assert report(reporter, store)[REWARD] > DAY_SECONDS
 
 
 def test_only_tasks_of_the_chain_are_reported(reporter, store, held):

@@ -9,6 +9,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 import pytest
+import yaml
 
 from app import topology
 from app.definitions import ADMINISTRATOR, password_variable
@@ -197,6 +198,9 @@ def test_store_configuration_matches_stacks() -> None:
     in_cluster = stack.one("ConfigMap", "redis").inputs["data"]["redis.conf"].splitlines()
     here = (ROOT / "compose" / "redis.sh").read_text().splitlines()
     assert set(in_cluster) - set(here) == {f"include {redis.SECRET_DIR}/{redis.INCLUDE_KEY}"}
+    variables = stack.one("StatefulSet", "redis").spec["template"]["spec"]["containers"][0]["env"]
+    seconds = yaml.safe_load((ROOT / "compose.yaml").read_text())["services"]["redis"]["environment"]["REWRITE_SECONDS"]
+    assert {"name": "REWRITE_SECONDS", "value": seconds} in variables
 
     broker = (ROOT / "compose" / "rabbitmq.conf").read_text().splitlines()
     spec = stack.one("RabbitmqCluster", CLUSTER).spec["rabbitmq"]

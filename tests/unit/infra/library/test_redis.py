@@ -14,9 +14,9 @@ def config(stack: Recording) -> dict[str, str]:
     return {key: value for key, _, value in (line.partition(" ") for line in text.splitlines())}
 
 
-def test_redis_writes_to_disk_every_second_and_never_evicts(each_stack: Recording) -> None:
+def test_redis_syncs_every_write_and_never_evicts(each_stack: Recording) -> None:
     settings = config(each_stack)
-    assert (settings["appendonly"], settings["appendfsync"]) == ("yes", "everysec")
+    assert (settings["appendonly"], settings["appendfsync"]) == ("yes", "always")
     assert settings["maxmemory-policy"] == "noeviction", "eviction would lose accepted scans"
 
 
@@ -42,7 +42,7 @@ def test_small_redis_has_lower_aof_rewrite_threshold(variant: Recording) -> None
 
 def test_redis_password_is_passed_by_file(dev: Recording) -> None:
     container = dev.one("StatefulSet", *REDIS).spec["template"]["spec"]["containers"][0]
-    assert "env" not in container
+    assert not [variable for variable in container["env"] if "valueFrom" in variable]
     assert "not-a-real-password" not in str(container)
     assert "requirepass" not in config(dev)
     values = dev.one("Secret", *REDIS).inputs["data"]

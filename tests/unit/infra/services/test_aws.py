@@ -273,6 +273,10 @@ def test_elasticache_supports_token_rotate_and_set(step: str) -> None:
     assert not group.keeps, "Pulumi would ignore the change of strategy"
 
 
+def test_elasticache_keeps_no_snapshot_of_photos() -> None:
+    assert aws_only(**STORES).one_of_aws("ReplicationGroup").inputs["snapshotRetentionLimit"] == 0
+
+
 @pytest.mark.parametrize(
     ("overlay", "message"),
     [
@@ -287,7 +291,6 @@ def test_elasticache_supports_token_rotate_and_set(step: str) -> None:
         ({"elasticacheNodeType": "cache.m7g.large"}, "awsVpcId needs an identifier vpc-"),
         ({"awsClusterName": "", "rdsInstanceClass": "db.m7g.large"}, "need awsClusterName"),
         ({"rabbitmqNodeDomain": ""}, "awsClusterName needs it"),
-        (STORES | {"redisWaitAof": True}, "redisWaitAof cannot be true"),
         (STORES | {"postgresHost": "db.example"}, "are both set"),
         (STORES | {"redisPassword": "sixteen.or.more.characters"}, r"redisPassword must not contain \."),
         (STORES | {"postgresPassword": "sixteen/or/more/characters"}, "postgresPassword must not contain /"),

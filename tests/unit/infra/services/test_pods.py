@@ -133,7 +133,8 @@ def test_dev_stack_fits_two_core_node_during_update(dev: Recording) -> None:
 def test_no_container_has_plaintext_secret(each_stack: Recording) -> None:
     for name, pod in pods(each_stack):
         for variable in (entry for container in containers(pod) for entry in container.get("env", [])):
-            if any(word in variable["name"] for word in ("PASSWORD", "KEY", "TOKEN", "SECRET")):
+            is_path = variable["name"].endswith("_FILE")
+            if not is_path and any(word in variable["name"] for word in ("PASSWORD", "KEY", "TOKEN", "SECRET")):
                 assert "secretKeyRef" in variable.get("valueFrom", {}), f"{name} has {variable['name']} in plaintext"
 
 
