@@ -18,6 +18,7 @@ from eco2._cli.containers.variables import read_default_images
 from lab.builder.python_environments import ensure_environment
 
 _REQUIREMENTS = Path(__file__).with_name("requirements.lock")
+_LAUNCHER = Path(__file__).with_name("podman_launcher.py")
 _DOCKER_HOST_NAME = re.compile(r"(?<=[/@])host\.docker\.internal(?![\w.-])")
 
 
@@ -27,8 +28,9 @@ def podman_compose_command(*files: Path) -> tuple[str, ...]:
         raise CliError("podman-compose needs Python's venv module. Install the package python3-venv")
     python = ensure_environment(Cache(get_cache_root()), "podman-compose", _REQUIREMENTS)
     options = ("--in-pod=false", f"--env-file={os.devnull}", *(f"--file={file}" for file in files))
-    # From Python 3.14 on, podman-compose would print a warning that users cannot act on.
-    return (str(python), "-Wignore::DeprecationWarning", "-m", "podman_compose", *options)
+    # From Python 3.14 on, podman-compose would print a warning that users cannot act on. Without -P, the launcher
+    # would import this file instead of podman-compose.
+    return (str(python), "-Wignore::DeprecationWarning", "-P", str(_LAUNCHER), *options)
 
 
 class BasePodmanCompose(Compose):
