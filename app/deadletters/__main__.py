@@ -74,7 +74,9 @@ def _parse_count(text: str) -> int:
 def _build_parser() -> argparse.ArgumentParser:
     filters = _Parser(add_help=False)
     filters.add_argument("--queue", metavar="NAME", help="only this work queue, dead-letter queue or archive")
-    filters.add_argument("--task-id", metavar="ID", help="only messages of this scan")
+    filters.add_argument(
+        "--task-id", metavar="ID", help="only messages of this scan; the short ID from the logs works too"
+    )
     filters.add_argument("--reason", help=f"only messages with this reason: {', '.join(REASONS)}")
     filters.add_argument("--error", metavar="CODE", help="only scans with this error.code")
     filters.add_argument("--older-than", metavar="AGE", type=_parse_age, help="minimum age, such as 90s, 15m, 6h or 2d")

@@ -20,6 +20,7 @@ from app.deadletters.broker import (
     copy_for_work_queue,
 )
 from app.deadletters.message import DeadLetter
+from app.domain.scan_ids import shorten_scan_ids
 from app.messaging.confirms import Publication
 from app.state.record import STEP_OF_QUEUE
 from app.state.reopening import ReopeningStore, ReopenResult
@@ -215,9 +216,14 @@ def _is_selected(letter: DeadLetter, args: Namespace) -> bool:
     """Returns whether the message matches all filters. A message of unknown age matches no age filter."""
     age = letter.age
     return (
-        (args.task_id is None or letter.task_id == args.task_id)
+        (args.task_id is None or _is_of_scan(letter, args.task_id))
         and (args.reason is None or letter.reason == args.reason)
         and (args.error is None or letter.scan_error == args.error)
         and (args.older_than is None or (age is not None and age >= args.older_than))
         and (args.newer_than is None or (age is not None and age <= args.newer_than))
     )
+
+
+def _is_of_scan(letter: DeadLetter, task_id: str) -> bool:
+    """Accepts the whole id, or the short one from the logs."""
+    return letter.task_id is not None and task_id in (letter.task_id, shorten_scan_ids(letter.task_id))

@@ -5,8 +5,10 @@ import logging
 from contextvars import ContextVar
 from datetime import UTC, datetime
 
+from app.domain.scan_ids import shorten_scan_ids
+
 current_task_id: ContextVar[str | None] = ContextVar("current_task_id", default=None)
-"""The id of the scan that this thread or request is processing. Every log line includes it."""
+"""The id of the scan that this thread or request is processing. Every log line includes its beginning."""
 
 _NOISY_LOGGERS = (
     "amqp",
@@ -22,7 +24,7 @@ _NOISY_LOGGERS = (
 
 
 class JsonFormatter(logging.Formatter):
-    """Formats a record as one line of JSON. It includes no local variables or extra fields."""
+    """Formats a record as one line of JSON. It includes no local variables, extra fields or whole scan ids."""
 
     def format(self, record: logging.LogRecord) -> str:
         line = {
@@ -35,7 +37,7 @@ class JsonFormatter(logging.Formatter):
             line["task_id"] = task_id
         if record.exc_info:
             line["exception"] = self.formatException(record.exc_info)
-        return json.dumps(line, ensure_ascii=False)
+        return shorten_scan_ids(json.dumps(line, ensure_ascii=False))
 
 
 def configure_logging(level: str) -> None:

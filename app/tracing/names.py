@@ -4,6 +4,7 @@ The MESSAGING names are OpenTelemetry's: https://opentelemetry.io/docs/specs/sem
 """
 
 TASK_ID = "eco2.task_id"
+"""The first eight characters of the scan's id, as in the logs."""
 STEP = "eco2.step"
 """The name of the task, or of the response schema in a model call."""
 QUEUE = "eco2.queue"

@@ -7,6 +7,7 @@ from itertools import islice
 from opentelemetry import trace
 from opentelemetry.trace import Link, NonRecordingSpan, SpanKind, StatusCode, Tracer
 
+from app.domain.scan_ids import shorten_scan_ids
 from app.tracing import names
 from app.tracing.traceparent import format_traceparent, parse_traceparent
 
@@ -31,7 +32,8 @@ class Span:
 
     def set_attributes(self, attributes: Attributes) -> None:
         """Adds attributes that were not known when the span started."""
-        self._span.set_attributes(attributes)
+        if self._span.is_recording():
+            self._span.set_attributes(_without_whole_scan_ids(attributes))
 
     def set_outcome(self, outcome: str, *, is_fault: bool = False) -> None:
         """Records the outcome in one word. ``is_fault`` marks the span as an error."""
@@ -70,12 +72,16 @@ def start_span(
             name,
             context,
             kind,
-            attributes,
+            _without_whole_scan_ids(attributes or {}),
             _build_span_links(links),
             record_exception=False,
             set_status_on_exception=False,
         )
     )
+
+
+def _without_whole_scan_ids(attributes: Attributes) -> Attributes:
+    return {name: shorten_scan_ids(value) if isinstance(value, str) else value for name, value in attributes.items()}
 
 
 def _build_span_links(traceparents: Iterable[object]) -> list[Link]:

@@ -159,6 +159,7 @@ def placeholder_values(scan: str, pod: str) -> dict[str, str]:
         "NAMESPACE": "scan",
         "POD": pod,
         "PORT": "9000",
+        "PREFIX": scan[:8],
         "QUEUE": topology.VISION.queue,
     }
 

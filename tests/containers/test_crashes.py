@@ -145,7 +145,7 @@ def test_concurrent_redelivery_gives_one_result(
     application.cut_off(WORKER)
 
     def is_there_twice() -> bool:
-        return any(task_id in line and "another copy" in line for line in application.logs(WORKER).splitlines())
+        return any(task_id[:8] in line and "another copy" in line for line in application.logs(WORKER).splitlines())
 
     wait_for("a second copy", is_there_twice)
     faults.resume([task_id])

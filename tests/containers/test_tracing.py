@@ -107,7 +107,8 @@ def test_scan_is_one_trace_end_to_end(
     )
 
     all_attributes = [span.attributes for span in spans]
-    assert {attributes[names.TASK_ID] for attributes in all_attributes if names.TASK_ID in attributes} == {task_id}
+    assert {attributes[names.TASK_ID] for attributes in all_attributes if names.TASK_ID in attributes} == {task_id[:8]}
+    assert not [body for body in collector.bodies if task_id.encode() in body], "a span contains the whole scan ID"
     assert {name for attributes in all_attributes for name in attributes} <= NAMES
     assert not [body for body in collector.bodies if rows.prefix.encode() in body], "a span contains the user ID"
 

@@ -466,6 +466,10 @@ class Application:
         [mount] = (mount for mount in self._inspect(service)["Mounts"] if mount["Destination"] == path)
         return Path(mount["Source"])
 
+    def configuration(self, service: str) -> Json:
+        """Returns what the engine has recorded about how the service's container was created."""
+        return dict(self._inspect(service)["Config"])
+
     def exit_code(self, service: str) -> int:
         """Returns the exit code of the service's stopped container."""
         return int(self._inspect(service)["State"]["ExitCode"])

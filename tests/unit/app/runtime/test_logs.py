@@ -28,3 +28,13 @@ def test_log_line_includes_task_id() -> None:
 
 def test_log_line_includes_exception() -> None:
     assert "ValueError: no" in log_line("failed", error=ValueError("no"))["exception"]
+
+
+def test_log_line_has_only_the_beginning_of_a_scan_id() -> None:
+    scan_id = "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b30"
+    token = current_task_id.set(scan_id)
+    logged = log_line("cannot serve /task/%s/status", scan_id, error=KeyError(f"task:{scan_id}"))
+    current_task_id.reset(token)
+    assert logged["task_id"] == "3f2b8f9e"
+    assert logged["message"] == "cannot serve /task/3f2b8f9e/status"
+    assert logged["exception"] == "KeyError: 'task:3f2b8f9e'"

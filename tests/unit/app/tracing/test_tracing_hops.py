@@ -70,7 +70,7 @@ def test_post_propagates_caller_trace_to_scan(api: Api, span_recorder: SpanRecor
     [kept] = api.scans.traceparents
     assert ids(kept) == (TRACE, f"{post.context.span_id:016x}")
     assert post.kind is SpanKind.SERVER
-    assert post.attributes == {names.TASK_ID: response.json()["task_id"], names.OUTCOME: "accepted"}
+    assert post.attributes == {names.TASK_ID: response.json()["task_id"][:8], names.OUTCOME: "accepted"}
 
 
 def test_post_with_a_bad_traceparent_begins_a_trace(api: Api, span_recorder: SpanRecorder) -> None:
@@ -285,7 +285,7 @@ def test_character_call_has_client_and_server_spans(span_recorder: SpanRecorder)
     assert server.parent is not None
     assert (server.parent.trace_id, server.parent.span_id) == (client.context.trace_id, client.context.span_id)
     for finished in (server, client):
-        assert finished.attributes == {names.TASK_ID: SCAN, names.OUTCOME: "OK"}
+        assert finished.attributes == {names.TASK_ID: SCAN[:8], names.OUTCOME: "OK"}
 
 
 def test_rejected_character_call_marks_both_spans(span_recorder: SpanRecorder) -> None:
