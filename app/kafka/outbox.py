@@ -194,7 +194,10 @@ class Outbox:
         return "" if is_read and all(part.get("state") == "RUNNING" for part in parts) else _STARTS
 
     def _prepare_database(self, database: Connection) -> None:
-        """Creates the publication, and a role that can read only the outbox. A copied database may lack both."""
+        """Creates the publication of the outbox, and Debezium's role. A copied database may lack both.
+
+        PostgreSQL cannot limit REPLICATION to one table, so the role's password gives read access to the whole server.
+        """
         run = database.exec_driver_sql
         if run(f"SELECT 1 FROM pg_roles WHERE rolname = '{ROLE}'").first() is None:
             run(f"CREATE ROLE {ROLE}")
