@@ -13,6 +13,7 @@ from app.api import _items, classify, me, metrics, openapi, page, progress
 from app.api._resumer import Resumer
 from app.api._url_limits import UrlLimitMiddleware
 from app.api._version import VERSION
+from app.api.caching import NoStoreMiddleware
 from app.api.dead_letters import HEARTBEAT_SECONDS, DeadLetterConsumer, FailScan
 from app.api.event_stream import StreamingApp
 from app.api.hub import Hub
@@ -65,6 +66,7 @@ def create_app(settings: ApiSettings) -> FastAPI:
         app.include_router(module.router)
     app.mount("/web", page.PageFiles(), name="web")
     app.add_middleware(UrlLimitMiddleware)
+    app.add_middleware(NoStoreMiddleware)
     app.add_middleware(metrics.RequestMetricsMiddleware)
     app.openapi = partial(openapi.build_openapi_document, app)  # type: ignore[method-assign]
     return app

@@ -27,7 +27,7 @@ class ProgressEvent(BaseModel):
 
 DOCUMENTED_EVENT: dict[str, Any] = {"content": {"text/event-stream": {"schema": ProgressEvent.model_json_schema()}}}
 """The schema describes one event. OpenAPI 3.2 has a keyword for that, but most client generators only read 3.1."""
-_HEADERS = {"cache-control": "no-cache", "x-accel-buffering": "no"}
+_HEADERS = {"x-accel-buffering": "no"}
 _OPEN_STREAM_KEY = "eco2.event_stream"
 """The scope key under which a request leaves its open stream."""
 

@@ -60,14 +60,12 @@ class WebhookSecret(BaseModel):
     "/me",
     responses=error_responses(HTTPStatus.BAD_REQUEST, HTTPStatus.UNPROCESSABLE_ENTITY, HTTPStatus.SERVICE_UNAVAILABLE),
 )
-async def me(response: Response, user: UserId, services: ServicesOfApp, language: LanguageOfRequest) -> User:
+async def me(user: UserId, services: ServicesOfApp, language: LanguageOfRequest) -> User:
     """Returns the user's scan counts and characters."""
     try:
         profile = await services.users.get(user)
     except grpc.aio.AioRpcError as error:
         raise _character_unavailable_error(error) from error
-    # The URL is the same for all users, so the response must not be cached.
-    response.headers["Cache-Control"] = "no-store"
     return User(
         scans=[
             CategoryScans(
@@ -108,12 +106,11 @@ async def erase_me(user: UserId, services: ServicesOfApp) -> None:
 
 
 @router.get("/me/webhook-secret", responses=error_responses(HTTPStatus.BAD_REQUEST, HTTPStatus.NOT_FOUND))
-async def webhook_secret(response: Response, user: UserId, services: ServicesOfApp) -> WebhookSecret:
+async def webhook_secret(user: UserId, services: ServicesOfApp) -> WebhookSecret:
     """Returns the secret for verifying the user's webhooks."""
     secret = services.webhooks.user_secret(user)
     if secret is None:
         raise Problem(HTTPStatus.NOT_FOUND, "no-webhooks", NO_WEBHOOKS)
-    response.headers["Cache-Control"] = "no-store"
     return WebhookSecret(secret=secret)
 
 

@@ -235,3 +235,17 @@ def test_internal_error_closes_connection(api: Api, monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr(api.scans, "read", None)
     response = api.client.get(f"/task/{TASK}/status")
     assert (response.status_code, response.headers["connection"]) == (500, "close")
+
+
+@pytest.mark.parametrize(
+    "path", [f"/task/{TASK}/status", f"/task/{TASK}/events", "/task/unknown/status", "/me", "/me/webhook-secret"]
+)
+def test_users_data_is_not_cached(api: Api, path: str) -> None:
+    api.scans.records[TASK] = DONE
+    response = api.client.get(path, headers={"X-User-ID": "u1"})
+    assert response.headers.get_list("Cache-Control") == ["no-store"]
+
+
+def test_accepted_scan_is_not_cached(api: Api) -> None:
+    response = api.post(json={"image_url": "https://example.com/can.jpg"})
+    assert (response.status_code, response.headers["Cache-Control"]) == (202, "no-store")

@@ -54,7 +54,7 @@ def test_advice_links_to_rule_and_creates_no_scan(api: Api):
 def test_unknown_id_is_not_found_and_not_cached(api: Api, path, code):
     response = api.client.get(path)
     assert (response.status_code, response.json()["type"]) == (404, f"urn:eco2:problem:{code}")
-    assert "Cache-Control" not in response.headers, "the 404 must not be cached, because a newer pod may know the ID"
+    assert response.headers["Cache-Control"] == "no-store", "a newer pod may know the ID"
 
 
 @pytest.mark.parametrize(("kind", "questions"), [("builtin", False), ("stand-in", True), ("external", True)])
