@@ -26,6 +26,7 @@ from app.settings import (
 from app.state.connection import connect_redis
 from app.state.resuming import ResumingStore
 from app.state.steps import LEASE_SECONDS, StepStore
+from app.state.webhook_keys import WebhookKeyStore
 from app.tracing.messages import publish_span
 
 if TYPE_CHECKING:
@@ -122,6 +123,7 @@ def webhook_sender() -> "Sender":
         stack_secret=settings.webhook_secret.get_secret_value(),
         private=read_networks(settings.webhook_private_cidrs),
         slots=Slots(settings.worker_concurrency),
+        keys=WebhookKeyStore(connect_redis(settings, _REDIS_CONNECTIONS)),
     )
 
 

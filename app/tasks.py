@@ -6,6 +6,7 @@ docs/how-to/add-a-step.md shows how to add one.
 from typing import Any
 
 from celery import Signature, chain
+from celery.exceptions import Ignore
 
 from app import clients, topology
 from app.celery import app
@@ -58,11 +59,13 @@ def reward_grant(self: BaseTask, completed_scan: dict[str, Any]) -> None:
 def webhook_send(self: BaseTask, webhook: dict[str, str]) -> None:
     """Sends a scan's final status to its callback URL."""
     try:
-        clients.webhook_sender().run(webhook)
+        is_sent = clients.webhook_sender().run(webhook)
     except TemporaryFailure as exc:
         raise self.retry(exc=exc, countdown=self.next_retry_delay) from exc
     except Postponed as exc:
         raise self.defer(exc) from exc
+    if not is_sent:
+        raise Ignore("its user was erased")
 
 
 @app.task(name="deadletters.replay")

@@ -116,7 +116,7 @@ class Relay:
         is_refused = threading.Event()
         # Threads publish at the same time, so that their messages share a batch.
         map_entries = self._threads.map if len(entries) > 1 else map
-        are_out = list(map_entries(lambda entry: self._try_publish_entry(entry[1], is_refused), entries))
+        are_out = list(map_entries(lambda entry: self._try_publish_entry(entry, is_refused), entries))
         if done := [number for (number, _), is_out in zip(entries, are_out, strict=True) if is_out]:
             # Delete first: an entry that is acknowledged but not deleted would stay in the stream forever.
             pipeline = self._redis.pipeline(transaction=False)
@@ -130,21 +130,22 @@ class Relay:
         answer: Any = self._redis.xreadgroup(_GROUP, self._name, {self.stream: start}, count=_BATCH, block=block_ms)
         return [entry for _, entries in answer for entry in entries]
 
-    def _try_publish_entry(self, fields: dict[bytes, bytes], is_refused: threading.Event) -> bool:
+    def _try_publish_entry(self, entry: Entry, is_refused: threading.Event) -> bool:
+        entry_id, fields = entry
         # An entry that was deleted, but not acknowledged, comes back without fields.
         if not fields:
             return True
         if is_refused.is_set():
             return False
         try:
-            self.publish_entry({name.decode(): value.decode() for name, value in fields.items()})
+            self.publish_entry(entry_id, {name.decode(): value.decode() for name, value in fields.items()})
         except FAILURES as error:
             logger.debug("%s wait: %r", self.kind, error)
             is_refused.set()
             return False
         return True
 
-    def publish_entry(self, fields: dict[str, str]) -> None:
+    def publish_entry(self, entry_id: bytes, fields: dict[str, str]) -> None:
         """Publishes one entry. Raises one of ``app.messaging.confirms.FAILURES``."""
         task_id = fields[OUTBOX_FIELD]
         with _create_relay_span(task_id, fields) as traced:

@@ -2,12 +2,16 @@
 
 from http import HTTPStatus
 
+from redis import Redis
+
 from app.api.problems import Problem
 from app.api.relay import Relay
 from app.network.addresses import AddressRefused, check_receiver, read_networks
 from app.settings import WebhookSettings
 from app.state.record import WEBHOOKS
+from app.state.webhook_keys import WebhookKeyStore
 from app.tasks import webhook_send
+from app.webhooks.messages import encrypt_webhook
 from app.webhooks.secrets import signing_secret
 
 NO_WEBHOOKS = "This service sends no webhooks. Poll the scan's status or use its event stream."
@@ -45,6 +49,11 @@ class WebhookRelay(Relay):
     stream = WEBHOOKS
     kind = "webhooks"
 
-    def publish_entry(self, fields: dict[str, str]) -> None:
-        # The entry's fields are those of ``app.webhooks.sending.Webhook``.
-        webhook_send.apply_async([fields], task_id=fields["id"], root_id=fields["task_id"], retry=False)
+    def __init__(self, redis: Redis, *, threads: int) -> None:
+        super().__init__(redis, threads=threads)
+        self._keys = WebhookKeyStore(redis)
+
+    def publish_entry(self, entry_id: bytes, fields: dict[str, str]) -> None:
+        # The entry's fields are those of ``app.webhooks.messages.Webhook``.
+        if argument := encrypt_webhook(self._keys, entry_id, fields):
+            webhook_send.apply_async([argument], task_id=fields["id"], root_id=fields["task_id"], retry=False)

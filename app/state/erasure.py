@@ -1,4 +1,4 @@
-"""Erases users' scans, photos, steps, idempotency keys and waiting webhooks from Redis.
+"""Erases users' scans, photos, steps, idempotency keys, waiting webhooks and webhook keys from Redis.
 
 There is no index of a user's scans, so an erasure scans all keys in batches. This adds no work to a scan, and also
 finds scans that an earlier release accepted.
@@ -20,11 +20,14 @@ from app.state.record import (
     Reason,
     encode_error_field,
     erased_scan_key,
+    hash_user,
     idempotency_key,
     photo_key,
     step_key,
     task_key,
+    user_webhooks_key,
 )
+from app.state.webhook_keys import KEEP_SECONDS
 
 _WEBHOOK_CONCURRENCY = 200
 
@@ -38,6 +41,7 @@ class ErasureStore:
         self._mark_seconds = 2 * ttl_seconds
         self._find = LuaScript(redis, "find_of_users")
         self._erase_scan = LuaScript(redis, "erase_scan")
+        self._erase_webhook_key = LuaScript(redis, "erase_webhook_key")
         self._run_id = LuaScript(redis, "run_id")
         self._scan_lock = asyncio.Lock()
         self._waiting: dict[object, str] = {}
@@ -91,6 +95,12 @@ class ErasureStore:
         )
 
     async def _erase_webhooks(self, users: Collection[str]) -> None:
+        """Deletes the entries before the keys, because the relay creates a key for each entry that still exists."""
+        await self._erase_webhook_entries(users)
+        for user in users:
+            await self._erase_webhook_key({"user": user_webhooks_key(hash_user(user))}, ttl=KEEP_SECONDS)
+
+    async def _erase_webhook_entries(self, users: Collection[str]) -> None:
         start = b"-"
         while True:
             entries: Any = await self._redis.xrange(WEBHOOKS, start, count=_WEBHOOK_CONCURRENCY)

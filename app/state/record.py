@@ -66,14 +66,23 @@ def idempotency_key(user: str, key: str) -> str:
     return f"idempotency:{quote(user, safe='')}:{key}"
 
 
+def hash_user(user: str) -> str:
+    """Returns what stands for the user's id in data that outlives an erasure."""
+    return hashlib.sha256(user.encode()).hexdigest()
+
+
 def user_limit_keys(user: str) -> tuple[str, str]:
     """Returns the keys of the user's possibly open scans (a set) and recent scan times (a list, newest first).
 
-    These keys survive an erasure, which would otherwise reset the daily limit. They therefore contain only a hash of
-    the id.
+    These keys survive an erasure, which would otherwise reset the daily limit.
     """
-    digest = hashlib.sha256(user.encode()).hexdigest()
-    return f"open-scans:{digest}", f"day-scans:{digest}"
+    user_hash = hash_user(user)
+    return f"open-scans:{user_hash}", f"day-scans:{user_hash}"
+
+
+def user_webhooks_key(user_hash: str) -> str:
+    """Returns the key of the hash with the user's encryption key for webhooks, and the mark of an erasure."""
+    return f"user-webhooks:{user_hash}"
 
 
 def worker_heartbeat_key(owner: str) -> str:

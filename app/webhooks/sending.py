@@ -7,26 +7,15 @@ from http import HTTPStatus
 from typing import Any
 from urllib.parse import urlsplit
 
-from pydantic import BaseModel, Field, ValidationError
 from standardwebhooks.webhooks import Webhook as Signer
 
 from app.messaging.failures import PermanentFailure, ReceiverBusy, TemporaryFailure
 from app.network.addresses import AddressRefused, Network, check_receiver
+from app.state.webhook_keys import WebhookKeyStore
+from app.webhooks.messages import Webhook, read_webhook
 from app.webhooks.receivers import ReceiverUnavailable, post_webhook
 from app.webhooks.secrets import signing_secret
 from app.webhooks.slots import NoSlot, Slots
-
-
-class Webhook(BaseModel):
-    """The task's argument. It is self-contained, because the scan's record expires after an hour."""
-
-    id: str = Field(pattern=r"^[\x21-\x7e]+$")
-    """Stays the same across retries, and is unique to one completion or failure. Receivers deduplicate by it."""
-    task_id: str
-    user_id: str
-    url: str
-    document: str
-    """The request body: the scan's status, exactly as it is sent."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -34,13 +23,16 @@ class Sender:
     stack_secret: str
     private: Collection[Network]
     slots: Slots
+    keys: WebhookKeyStore
 
-    def run(self, argument: Any) -> None:
-        """Sends the webhook in ``argument``. Raises ``TemporaryFailure``, ``PermanentFailure`` or ``ReceiverBusy``."""
-        try:
-            webhook = Webhook.model_validate(argument)
-        except ValidationError as error:
-            raise PermanentFailure(f"the message is not a webhook: {error.error_count()} validation errors") from None
+    def run(self, argument: Any) -> bool:
+        """Sends the webhook in ``argument``. Returns False instead if its user was erased.
+
+        Raises ``TemporaryFailure``, ``PermanentFailure`` or ``ReceiverBusy``.
+        """
+        webhook = read_webhook(self.keys, argument)
+        if webhook is None:
+            return False
         if not self.stack_secret:
             # Anyone could forge a signature that is based on an empty secret.
             raise TemporaryFailure("cannot sign the webhook: WEBHOOK_SECRET is not set")
@@ -52,6 +44,7 @@ class Sender:
             raise PermanentFailure(f"the address {refused}") from None
         except NoSlot as full:
             raise ReceiverBusy("its user or its receiver has no free slot", full.wait_seconds) from None
+        return True
 
     def _send_webhook(self, webhook: Webhook, host: str) -> None:
         """Sends the webhook. Logged reasons name only the host, because the path or query may contain a secret."""

@@ -1,7 +1,10 @@
 """Tests webhooks with a receiver on this machine."""
 
+import json
 import ssl
 import threading
+import uuid
+from base64 import b64decode
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
@@ -11,8 +14,10 @@ from standardwebhooks.webhooks import Webhook
 
 from app import topology
 from app.state.record import WEBHOOKS as STREAM
+from app.state.record import hash_user, user_webhooks_key
+from app.state.webhook_keys import KEEP_SECONDS, WebhookKeyStore
 from tests.common.clients import Broker, Json, ModelControl, Scans, wait_for
-from tests.common.rewards import CAN
+from tests.common.rewards import CAN, CELERY, task_body
 from tests.common.servers import LocalServer
 from tests.containers.support.application import HOST_NAME, REWARDS, WEBHOOKS, Application
 
@@ -72,10 +77,25 @@ def receiver(application: Application) -> Iterator[Receiver]:
         yield receiver
 
 
-def submit(scans: Scans, **fields: str) -> str:
-    response = scans.post_url(CAN, USER, callback_url=URL, **fields)
+def submit(scans: Scans, user: str = USER) -> str:
+    response = scans.post_url(CAN, user, callback_url=URL)
     assert response.status_code == 202, response.text
     return str(response.json()["task_id"])
+
+
+def erase(scans: Scans, user: str) -> None:
+    assert scans.http.delete("/me", headers={"X-User-ID": user}).status_code == 204
+
+
+def count_dropped(application: Application) -> float:
+    return application.metric(WEBHOOKS, "scan_tasks_ended_total", 'end="dropped"')
+
+
+def plain_webhook(user: str) -> dict[str, str]:
+    """Returns an entry of the stream. Up to version 0.10.0, this was also the argument of the task."""
+    task_id = str(uuid.uuid4())
+    document = json.dumps({"task_id": task_id})
+    return {"id": f"{task_id}-1", "task_id": task_id, "user_id": user, "url": URL, "document": document}
 
 
 def verified_payload(scans: Scans, call: tuple[str, dict[str, str], bytes]) -> Json:
@@ -130,6 +150,70 @@ def test_dead_lettered_webhook_can_be_requeued(
     assert "1 letters requeued" in application.exec(REWARDS, *tool).stdout
     wait_for("the webhook", lambda: len(receiver.of(task_id)) == 2)
     assert not broker.messages(DEAD)
+
+
+@pytest.mark.usefixtures("clean_queues")
+def test_erasure_stops_waiting_and_dead_lettered_webhooks(
+    scans: Scans, receiver: Receiver, application: Application, broker: Broker
+) -> None:
+    user = f"erased-{uuid.uuid4().hex}"
+    dropped = count_dropped(application)
+    receiver.answers = [410]
+    dead = submit(scans, user)
+    [letter] = wait_for("the dead letter", lambda: broker.messages(DEAD))
+    stored = f"{letter['properties']} {b64decode(letter['payload']).decode()}"
+    assert not [text for text in (user, HOST_NAME, "made-up-secret", "disposal_steps") if text in stored]
+
+    with application.redis() as store, application.frozen(WEBHOOKS):
+        waiting, others = submit(scans, user), submit(scans)
+        for task_id in (waiting, others):
+            scans.finish(task_id)
+        wait_for("the relay to publish both", lambda: not store.xlen(STREAM))
+        erase(scans, user)
+        assert store.hgetall(user_webhooks_key(hash_user(user))) == {"erased": "1"}
+    wait_for("the waiting webhook to be dropped", lambda: count_dropped(application) == dropped + 1)
+
+    after_return = submit(scans, user)
+    wait_for("the other webhooks", lambda: receiver.of(others) and receiver.of(after_return))
+    tool = ("python", "-m", "app.deadletters", "requeue", f"--task-id={dead[:8]}", "--yes")
+    assert "1 letters requeued" in application.exec(REWARDS, *tool).stdout
+    wait_for("the dead letter to be dropped", lambda: count_dropped(application) == dropped + 2)
+    assert (len(receiver.of(dead)), receiver.of(waiting), broker.messages(DEAD)) == (1, [], [])
+
+
+def test_relay_gets_no_key_for_an_entry_that_an_erasure_has_deleted(scans: Scans, application: Application) -> None:
+    """The test plays a relay that reads an entry before the erasure, and encrypts it afterwards."""
+    user = f"erased-{uuid.uuid4().hex}"
+    with application.redis(binary=True) as store:
+        keys = WebhookKeyStore(store)
+        reading = store.pipeline().xadd(STREAM, plain_webhook(user)).xreadgroup("relay", "test", {STREAM: ">"})
+        entry_id, _ = reading.execute()
+        assert [keys.ensure_key(hash_user(user), entry_id, new_key=key) for key in (b"1", b"2")] == [b"1", b"1"]
+        assert store.ttl(user_webhooks_key(hash_user(user))) > KEEP_SECONDS
+        erase(scans, user)
+        assert keys.ensure_key(hash_user(user), entry_id, new_key=b"3") is None
+        assert keys.read(hash_user(user)) == (None, True)
+        assert store.ttl(user_webhooks_key(hash_user(user))) > 0
+        store.xack(STREAM, "relay", entry_id)
+
+
+def test_unencrypted_webhook_is_sent_unless_its_user_was_erased(
+    scans: Scans, receiver: Receiver, application: Application, broker: Broker
+) -> None:
+    """The messages and the entry are those that version 0.10.0 leaves behind."""
+    user = f"erased-{uuid.uuid4().hex}"
+    dropped = count_dropped(application)
+    erase(scans, user)
+    erased, queued, in_stream = plain_webhook(user), plain_webhook(USER), plain_webhook(USER)
+    task = topology.WEBHOOK_TASK
+    for webhook in (erased, queued):
+        headers = {"lang": "py", "task": task.name, "id": webhook["id"], "root_id": webhook["task_id"], "retries": 0}
+        broker.publish(task.exchange, task.queue, task_body(webhook), headers=headers, **CELERY)
+    with application.redis() as store:
+        store.xadd(STREAM, in_stream)
+    wait_for("both webhooks", lambda: receiver.of(queued["task_id"]) and receiver.of(in_stream["task_id"]))
+    wait_for("the erased user's webhook to be dropped", lambda: count_dropped(application) == dropped + 1)
+    assert receiver.of(erased["task_id"]) == []
 
 
 @pytest.mark.long

@@ -95,7 +95,7 @@ def relay_entry(entry: dict[bytes, bytes], publish: Any) -> bool:
     nothing: Any = None
     relay = Relay(nothing, threads=1)
     relay.publish = publish  # type: ignore[method-assign]
-    return relay._try_publish_entry({b"task_id": SCAN.encode(), **entry}, threading.Event())
+    return relay._try_publish_entry((b"1-0", {b"task_id": SCAN.encode(), **entry}), threading.Event())
 
 
 def test_relay_continues_entry_trace(span_recorder: SpanRecorder) -> None:

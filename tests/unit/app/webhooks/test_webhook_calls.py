@@ -23,7 +23,7 @@ from app.webhooks.sending import Sender
 from app.webhooks.slots import Slots
 from tests.certificates import Authority
 from tests.common.servers import LocalServer, QuietServer
-from tests.unit.app.webhooks.test_webhooks import WEBHOOK
+from tests.unit.app.webhooks.test_webhooks import WEBHOOK, FakeKeys
 
 HOST = "receiver.example"
 URL = f"https://{HOST}/made-up-path?code=made-up-secret"
@@ -81,7 +81,8 @@ def receiver(authority: Authority, monkeypatch: pytest.MonkeyPatch) -> Iterator[
 def send(url: str = URL, private: str = "127.0.0.0/8") -> Exception | None:
     """Returns the failure, or None if the webhook was delivered."""
     try:
-        Sender(stack_secret="stack", private=read_networks(private), slots=Slots(1)).run(WEBHOOK | {"url": url})
+        sender = Sender(stack_secret="stack", private=read_networks(private), slots=Slots(1), keys=FakeKeys())
+        sender.run(WEBHOOK | {"url": url})
     except (TemporaryFailure, PermanentFailure) as failure:
         return failure
     return None

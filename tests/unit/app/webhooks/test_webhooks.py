@@ -7,15 +7,19 @@ from typing import Any
 from unittest.mock import Mock
 
 import pytest
+from redis.exceptions import TimeoutError
 from standardwebhooks.webhooks import Webhook as Library
 
 from app import clients
 from app.messaging.failures import PermanentFailure, ReceiverBusy, TemporaryFailure
 from app.network.addresses import AddressRefused, check_receiver, read_networks
+from app.state.record import hash_user
+from app.state.webhook_keys import WebhookKey, WebhookKeyStore
 from app.tasks import webhook_send
 from app.webhooks import receivers, sending
+from app.webhooks.messages import Webhook, encrypt_webhook
 from app.webhooks.secrets import signing_secret
-from app.webhooks.sending import Sender, Webhook, build_signed_headers
+from app.webhooks.sending import Sender, build_signed_headers
 from app.webhooks.slots import Slots
 from tests.common.clients import ROOT
 from tests.unit.app.conftest import Api
@@ -31,8 +35,26 @@ PUBLIC = ("https://example.com/hook?a=b", "https://한국.kr/", "https://8.8.8.8
 REFUSED = ("http://example.com/", "https://example.com:8443/", "https://10.1.2.3/", "https://redis.redis.svc/")
 
 
-def sender(secret: str = "stack", slots: int = 10) -> Sender:
-    return Sender(stack_secret=secret, private=(), slots=Slots(slots))
+class FakeKeys(WebhookKeyStore):
+    """Keeps the users' keys in memory."""
+
+    def __init__(self) -> None:
+        self.keys: dict[str, bytes] = {}
+        self.erased: set[str] = set()
+
+    def ensure_key(self, user_hash: str, entry_id: bytes, *, new_key: bytes) -> bytes:
+        return self.keys.setdefault(user_hash, new_key)
+
+    def read(self, user_hash: str) -> WebhookKey:
+        return WebhookKey(self.keys.get(user_hash), was_erased=user_hash in self.erased)
+
+    def erase(self, user: str) -> None:
+        del self.keys[hash_user(user)]
+        self.erased.add(hash_user(user))
+
+
+def sender(secret: str = "stack", slots: int = 10, keys: FakeKeys | None = None) -> Sender:
+    return Sender(stack_secret=secret, private=(), slots=Slots(slots), keys=keys or FakeKeys())
 
 
 def test_signature_matches_standard_webhooks_vector() -> None:
@@ -151,3 +173,41 @@ def test_webhook_waits_for_slot_of_its_host(monkeypatch: pytest.MonkeyPatch, url
             busy.run(WEBHOOK | {"url": url})
         busy.run(WEBHOOK | {"url": "https://example.org/"})
     busy.run(WEBHOOK | {"url": url})
+
+
+def test_encrypted_webhook_is_sent_unchanged(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sending, "post_webhook", post := Mock(return_value=204))
+    keys = FakeKeys()
+    argument = encrypt_webhook(keys, b"1-0", WEBHOOK)
+    assert not [name for name in ("user_id", "url", "document") if WEBHOOK[name] in str(argument)]
+    assert sender(keys=keys).run(argument)
+    url, headers, body, _ = post.call_args.args
+    assert (url, headers["webhook-id"], body.decode()) == (WEBHOOK["url"], WEBHOOK["id"], WEBHOOK["document"])
+    assert Library(signing_secret("minji", "stack")).verify(body, headers)
+
+
+@pytest.mark.parametrize("has_returned", [False, True])
+def test_webhook_of_erased_user_is_dropped(monkeypatch: pytest.MonkeyPatch, has_returned: bool) -> None:
+    monkeypatch.setattr(sending, "post_webhook", None)
+    keys = FakeKeys()
+    monkeypatch.setattr(clients, "webhook_sender", lambda: sender(keys=keys))
+    encrypted = encrypt_webhook(keys, b"1-0", WEBHOOK)
+    keys.erase("minji")
+    if has_returned:
+        encrypt_webhook(keys, b"2-0", WEBHOOK)
+    assert [webhook_send.apply([argument]).state for argument in (encrypted, WEBHOOK)] == ["IGNORED", "IGNORED"]
+
+
+def test_webhook_whose_key_is_lost_is_dead_lettered() -> None:
+    with pytest.raises(PermanentFailure, match="cannot decrypt"):
+        sender().run(encrypt_webhook(FakeKeys(), b"1-0", WEBHOOK))
+
+
+def test_webhook_is_retried_while_redis_is_unavailable(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sending, "post_webhook", None)
+    keys = FakeKeys()
+    encrypted = encrypt_webhook(keys, b"1-0", WEBHOOK)
+    monkeypatch.setattr(keys, "read", Mock(side_effect=TimeoutError))
+    for argument in (encrypted, WEBHOOK):
+        with pytest.raises(TemporaryFailure, match="Redis"):
+            sender(keys=keys).run(argument)
