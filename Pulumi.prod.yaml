@@ -1,7 +1,8 @@
 # A production stack: three brokers on dedicated nodes, and at least two pods of each user-facing service.
 # `eco2 setup --stack prod` adds images, secrets, checksums and cluster-specific settings (docs/how-to/production.md).
 # It asks for a token issuer, a certificate and backups, and enables per-user limits and high availability.
-# Its first run sets aws:region and awsClusterName to match the cluster (docs/how-to/aws.md), or disables AWS.
+# The API is private until you open it (docs/how-to/production.md#open-the-api).
+# Setup's first run sets aws:region and awsClusterName to match the cluster (docs/how-to/aws.md), or disables AWS.
 config:
   aws:region: ap-northeast-2
   eco2:awsClusterName: eco2-prod
@@ -26,8 +27,6 @@ config:
   eco2:redisMaxMemory: 3Gi
   eco2:gatewayReplicas: 2
   eco2:apiReplicas: 2
-  # By default, setup changes this to ClusterIP for a new stack without an issuer or restricted clientCidrs.
-  eco2:apiServiceType: LoadBalancer
   eco2:workerReplicas: 2
   eco2:postgresStorage: 20Gi
   # The request equals the limit for the same reason as for the brokers.

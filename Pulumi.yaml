@@ -189,9 +189,10 @@ config:
   # network
   clientCidrs:
     type: string
-    default: 0.0.0.0/0
+    default: ""
     description: >-
       Comma-separated CIDR ranges of the clients that may call the API. A load balancer uses them as its source ranges.
+      If empty, only a port-forward reaches the API, or every address with `authIssuer` or a load balancer.
       Not used with `gatewayNamespace`, because the cluster's gateway then controls access.
   nodeCidrs:
     type: string
@@ -598,7 +599,8 @@ config:
     default: ""
     description: >-
       Issuer (`iss` claim) of the tokens that the gateway accepts. When set, POST requests and requests for `/me` need a
-      valid token. If empty, there is no authentication: the API trusts the `X-User-ID` header from any caller.
+      valid token. If empty, there is no authentication: the API trusts the `X-User-ID` header, and admits only a
+      port-forward and `clientCidrs`.
   authAudience:
     type: string
     default: ""
@@ -618,6 +620,12 @@ config:
     type: string
     default: ""
     description: The token issuer's public keys as a JSON Web Key Set. An alternative to `authJwksUri`.
+  allowedHosts:
+    type: string
+    default: ""
+    description: >-
+      Comma-separated hostnames that an API without `authIssuer` serves besides `localhost`, such as
+      `scan.example.com,*.corp.example`. See docs/how-to/authentication.md.
   corsOrigins:
     type: string
     default: ""
@@ -636,15 +644,28 @@ config:
     description: Number of API pods. With `apiScaling`, this is the minimum.
   apiServiceType:
     type: string
-    default: ClusterIP
+    default: ""
     description: >-
-      Type of the Service that clients call: `ClusterIP` (reachable only inside the cluster) or `LoadBalancer`.
+      Type of the Service that clients call: `ClusterIP` (reachable only inside the cluster) or `LoadBalancer`. A load
+      balancer that is not internal needs `authIssuer` and a certificate. Empty means `ClusterIP`, except that the
+      update refuses to remove a deployed load balancer.
+  apiAllowAnonymous:
+    type: boolean
+    default: false
+    description: >-
+      Allows a load balancer without `authIssuer`. Whoever reaches it can read and erase any user's data.
+  apiAllowPlainHttp:
+    type: boolean
+    default: false
+    description: >-
+      Allows a load balancer that is not internal to serve plain HTTP, as when TLS ends at a CDN. Tokens and photos
+      are unencrypted on their way to it.
   apiUrl:
     type: string
     default: ""
     description: >-
       Public URL of the API, such as `https://api.example.com`. It appears in the stack's outputs; you create the DNS
-      record. If empty, the outputs use the Service's address.
+      record. If empty, the outputs use the Service's address, or that of the port-forward.
   apiCertificateArn:
     type: string
     default: ""

@@ -6,16 +6,18 @@ from dataclasses import dataclass
 from typing import Annotated
 from urllib.parse import urlsplit
 
-from .._app import normalize_origins
+from .._app import ANY_HOST, Hosts, normalize_hosts, normalize_origins
 from ..library.checks import SettingsError, one_of
 from .keys import Key
-from .network import _LOAD_BALANCER, SERVICE_HOST
+from .network import _LOAD_BALANCER, SERVICE_HOST, _check_optional_cidrs, _client_ranges
 from .services import _AWS_ANNOTATION, _AWS_CONTROLLER, Api, Replicated
 
 SECRET_PARTS = {"d", "k"}
 """The parameters that only private and symmetric keys have (RFC 7518, section 6)."""
 
 _AWS_CLASSES = (_AWS_CONTROLLER, "eks.amazonaws.com/nlb")
+_AWS_HOSTS = ("*.amazonaws.com", "*.amazonaws.com.cn")
+"""A load balancer's hostname is unknown until it exists. Only AWS controls the addresses of these names."""
 _INTERNAL_ANNOTATIONS = {
     "networking.gke.io/load-balancer-type": "Internal",
     "cloud.google.com/load-balancer-type": "Internal",
@@ -72,6 +74,13 @@ def _check_origins(name: str, origins: str) -> None:
         raise SettingsError(f"{name}: {error}") from None
 
 
+def _check_hosts(name: str, hosts: str) -> None:
+    try:
+        normalize_hosts(hosts.split(","))
+    except ValueError as error:
+        raise SettingsError(f"{name}: {error}") from None
+
+
 def _check_secret_name(name: str, secret: str) -> None:
     """The error omits the value, which could be a private key pasted by mistake."""
     if secret and not re.fullmatch(r"[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?", secret):
@@ -92,6 +101,25 @@ class Gateway(Replicated):
     cors_origins: Annotated[str, Key("corsOrigins", _check_origins)] = ""
     """A comma-separated list."""
     tls_secret: Annotated[str, Key("gatewayTlsSecret", _check_secret_name)] = ""
+    allowed_hosts: Annotated[str, Key("allowedHosts", _check_hosts)] = ""
+    """A comma-separated list."""
+    client_cidrs: Annotated[str, Key("clientCidrs", _check_optional_cidrs)] = ""
+    service_type: Annotated[str, Key("apiServiceType")] = ""
+    api_url: Annotated[str, Key("apiUrl")] = ""
+
+    @property
+    def _client_ranges(self) -> tuple[str, ...]:
+        return _client_ranges(self.client_cidrs, self.service_type, has_issuer=bool(self.issuer))
+
+    def _list_hosts(self, service: str, namespace: str) -> Hosts:
+        """Returns the hosts to serve without an issuer: the user's own, and those that admitted clients need."""
+        names = [*self.allowed_hosts.split(","), urlsplit(self.api_url).hostname or ""]
+        if self._client_ranges:
+            names += [service, *(f"{service}.{namespace}{end}" for end in ("", ".svc", ".svc.cluster.local"))]
+        if self.service_type == _LOAD_BALANCER:
+            # An API that is open to everybody gains nothing from a defence against DNS rebinding.
+            names += [ANY_HOST] if not self.client_cidrs else _AWS_HOSTS
+        return Hosts(names=normalize_hosts(names), any_address=bool(self._client_ranges), setting="eco2:allowedHosts")
 
     def __post_init__(self) -> None:
         super().__post_init__()

@@ -2,7 +2,7 @@
 
 import re
 from dataclasses import dataclass
-from ipaddress import IPv4Network, IPv6Network, collapse_addresses, ip_network
+from ipaddress import IPv4Network, ip_network
 from typing import Annotated
 
 from ..library.checks import SettingsError, at_least
@@ -10,7 +10,7 @@ from ..library.kubernetes.flows import _SERVICE_HOST, ANYWHERE
 from .keys import Group, Key
 
 _PRIVATE = "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10"
-_LOAD_BALANCER = "LoadBalancer"
+_CLUSTER_IP, _LOAD_BALANCER = "ClusterIP", "LoadBalancer"
 LAST_PORT = 65535
 SERVICE_HOST = _SERVICE_HOST
 LABELLED = re.compile(r"(?P<namespace>[^/=\s]+)/(?P<key>[^=\s]+)=(?P<value>[^=\s]+)")
@@ -27,20 +27,19 @@ def cidrs(name: str, text: str) -> tuple[str, ...]:
     return ranges
 
 
-def _is_open_to_internet(source_ranges: tuple[str, ...]) -> bool:
-    """Whether a load balancer with these ranges lets in the internet, or a large part of it.
+def _check_optional_cidrs(name: str, text: str) -> None:
+    if text:
+        cidrs(name, text)
 
-    "Large" means an eighth of all addresses, the size of the IPv6 internet (2000::/3). If there is no IPv4 range,
-    kube-proxy admits every IPv4 address.
+
+def _client_ranges(client_cidrs: str, service_type: str, *, has_issuer: bool) -> tuple[str, ...]:
+    """Returns the ranges that may call the API. Without any, only a port-forward reaches it.
+
+    ``check_exposure`` refuses a load balancer that would admit every address without a token by accident.
     """
-    networks = [ip_network(cidr) for cidr in source_ranges]
-    ipv4 = sum(
-        network.num_addresses for network in collapse_addresses(n for n in networks if isinstance(n, IPv4Network))
-    )
-    ipv6 = sum(
-        network.num_addresses for network in collapse_addresses(n for n in networks if isinstance(n, IPv6Network))
-    )
-    return not ipv4 or ipv4 * 8 >= 2**32 or ipv6 * 8 >= 2**128
+    if client_cidrs:
+        return cidrs("clientCidrs", client_cidrs)
+    return (ANYWHERE,) if has_issuer or service_type == _LOAD_BALANCER else ()
 
 
 def _is_private(cidr: str) -> bool:
@@ -74,15 +73,15 @@ def _split_commas(text: str) -> tuple[str, ...]:
 class Network(Group):
     """Lists of address ranges are separated by commas."""
 
-    client_cidrs: Annotated[str, Key("clientCidrs", cidrs)]
+    client_cidrs: Annotated[str, Key("clientCidrs", _check_optional_cidrs)]
     node_cidrs: Annotated[str, Key("nodeCidrs", cidrs)] = _PRIVATE
-    api_service_type: Annotated[str, Key("apiServiceType")] = "ClusterIP"
+    api_service_type: Annotated[str, Key("apiServiceType")] = ""
     gateway_namespace: Annotated[str, Key("gatewayNamespace")]
     kubernetes_api_cidrs: Annotated[str, Key("kubernetesApiCidrs", cidrs)]
     kubernetes_api_ports: Annotated[str, Key("kubernetesApiPorts", port_numbers)] = "443,6443"
     webhook_namespace: Annotated[str, Key("webhookNamespace")] = ""
     dns_pods: Annotated[str, Key("dnsPods", labelled_pods)] = "kube-system/k8s-app=kube-dns"
-    dns_cidrs: Annotated[str, Key("dnsCidrs")] = ""
+    dns_cidrs: Annotated[str, Key("dnsCidrs", _check_optional_cidrs)] = ""
     dns_ports: Annotated[str, Key("dnsPorts", port_numbers)] = "53"
     model_cidrs: Annotated[str, Key("modelCidrs", cidrs)]
     model_pod_port: Annotated[int, Key("modelPodPort", at_least(0))] = 0
@@ -95,8 +94,3 @@ class Network(Group):
     keda_namespace: Annotated[str, Key("kedaNamespace")]
     strimzi_namespace: Annotated[str, Key("strimziNamespace")] = "strimzi"
     istio: Annotated[bool, Key("istio")]
-
-    def __post_init__(self) -> None:
-        super().__post_init__()
-        if self.dns_cidrs:
-            cidrs("dnsCidrs", self.dns_cidrs)

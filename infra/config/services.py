@@ -10,11 +10,10 @@ import pulumi
 from pulumi.runtime.config import is_config_secret
 
 from ..library.checks import SettingsError, at_least, one_of
-from ..library.kubernetes.flows import ANYWHERE
 from ..library.kubernetes.resources import quantity
 from .checks import check_api_key, check_password
 from .keys import Group, Key
-from .network import _LOAD_BALANCER, cidrs
+from .network import _CLUSTER_IP, _LOAD_BALANCER, _check_optional_cidrs, cidrs
 from .resources import Component
 
 FIXED, HPA, KEDA = "none", "hpa", "keda"
@@ -96,12 +95,15 @@ class Api(Autoscaled):
 
     component = "api"
     scaling: Annotated[str, Key("apiScaling", one_of(FIXED, HPA))]
-    service_type: Annotated[str, Key("apiServiceType", one_of("ClusterIP", _LOAD_BALANCER))]
+    service_type: Annotated[str, Key("apiServiceType", one_of("", _CLUSTER_IP, _LOAD_BALANCER))]
+    """Empty means ClusterIP, without the user's consent to removing a load balancer."""
     outbox_max_entries: Annotated[int, Key("outboxMaxEntries", at_least(1))]
     state_ttl_seconds: Annotated[int, Key("stateTtlSeconds", at_least(60))]
     user_open_scans: Annotated[int, Key("userOpenScans", at_least(0))] = 0
     user_scans_per_day: Annotated[int, Key("userScansPerDay", at_least(0))] = 0
-    client_cidrs: Annotated[str, Key("clientCidrs", cidrs)] = ANYWHERE
+    client_cidrs: Annotated[str, Key("clientCidrs", _check_optional_cidrs)] = ""
+    allows_anonymous: Annotated[bool, Key("apiAllowAnonymous")] = False
+    allows_plain_http: Annotated[bool, Key("apiAllowPlainHttp")] = False
     url: Annotated[str, Key("apiUrl", _check_url)] = ""
     certificate_arn: Annotated[str, Key("apiCertificateArn", _check_certificate_arn)] = ""
     load_balancer_class: Annotated[str, Key("apiLoadBalancerClass")] = ""

@@ -23,15 +23,15 @@ from .aws import Aws
 from .backups import Backups
 from .checks import check_digests, check_password
 from .cluster import CONFIG_NAMESPACE, REQUIRED, Images, Operators, Rabbitmq, Storage
+from .exposure import check_deployed_load_balancer, check_exposure
 from .gateway import Gateway, _has_internal_load_balancer
 from .kafka import EventsWorker, Kafka, KafkaConnect
 from .keys import Group, Key
 from .monitoring import Alerts, Monitoring
-from .network import _LOAD_BALANCER, Network, _is_open_to_internet, _is_private, cidrs
+from .network import _LOAD_BALANCER, Network, _is_private, cidrs
 from .postgres import Move, PostgresOperator, _check_stores
 from .resources import Component
 from .services import (
-    _AWS_ANNOTATION,
     Api,
     Authz,
     Beat,
@@ -91,18 +91,6 @@ class Postgres(Component):
             )
 
 
-OPEN_TO_ANYBODY = (
-    "Anybody can reach the API and act as any user by sending X-User-ID. Set authIssuer to require tokens, or restrict "
-    "clientCidrs. If you use the cluster's gateway (gatewayNamespace), set apiServiceType to ClusterIP."
-)
-_WITHOUT_TLS = (
-    "The load balancer accepts tokens and photos over plain HTTP, so they can be read in transit. Set "
-    "apiCertificateArn (on AWS) or gatewayTlsSecret. See docs/how-to/production.md."
-)
-_BESIDE_A_GATEWAY = (
-    "Only the pods of gatewayNamespace may call the API, so its load balancer is unusable. Set apiServiceType to "
-    "ClusterIP."
-)
 _ONLY_PRIVATE_CLIENTS = (
     "clientCidrs has only private addresses, so the load balancer rejects every client on the internet. List the "
     "clients' addresses there, and those of the nodes and the load balancer in nodeCidrs. For private clients, "
@@ -147,6 +135,7 @@ class Settings:
         threads = (self.worker.most_replicas or self.worker.replicas) * self.worker.concurrency
         object.__setattr__(self, "alerts", self.alerts._with_default_thresholds(threads))
         self._check_gateway_settings()
+        check_exposure(self.api, self.own_gateway, is_internal=self._has_internal_load_balancer)
         _check_stores(self.move, self.backups, is_high=self.availability.high, has_own_postgres=self._has_own_postgres)
         if self.backups.by_aws and not self.aws.cluster_name:
             raise SettingsError(
@@ -169,6 +158,7 @@ class Settings:
     def _check_gateway_settings(self) -> None:
         gateway_settings = {
             "authIssuer": self.gateway.issuer,
+            "allowedHosts": self.gateway.allowed_hosts,
             "corsOrigins": self.gateway.cors_origins,
             "gatewayTlsSecret": self.gateway.tls_secret,
             "apiCertificateArn": self.api.certificate_arn,
@@ -215,15 +205,6 @@ class Settings:
     def _has_internal_load_balancer(self) -> bool:
         return _has_internal_load_balancer(self.api, on_aws=bool(self.aws.cluster_name))
 
-    @property
-    def is_open_to_anybody(self) -> bool:
-        """Whether the API is public and trusts the user ID that any caller sends."""
-        if self.api.service_type != _LOAD_BALANCER or self.gateway.issuer or self._has_internal_load_balancer:
-            return False
-        # With custom security groups, the AWS Load Balancer Controller ignores the source ranges.
-        ignores_ranges = f"{_AWS_ANNOTATION}security-groups" in self.api.annotations
-        return ignores_ranges or _is_open_to_internet(cidrs("clientCidrs", self.network.client_cidrs))
-
     def images_run(self) -> dict[str, str]:
         elsewhere = {"nginxImage"}
         if not self._has_own_redis:
@@ -261,6 +242,7 @@ def load() -> Settings:
         name: availability._with_minimum_replicas(read(group)) for name, group in groups().items()
     }
     settings = Settings(**read_groups)
+    check_deployed_load_balancer(settings.api)
     for warning in (*_load_balancer_warnings(settings), *_availability_warnings(settings)):
         pulumi.log.warn(warning)
     return settings
@@ -281,15 +263,8 @@ def _availability_warnings(settings: Settings) -> Iterator[str]:
 
 def _load_balancer_warnings(settings: Settings) -> Iterator[str]:
     api = settings.api
-    if api.service_type != _LOAD_BALANCER:
+    if api.service_type != _LOAD_BALANCER or not api.client_cidrs:
         return
-    if settings.is_open_to_anybody:
-        yield OPEN_TO_ANYBODY
-    if settings.own_gateway is None:
-        yield _BESIDE_A_GATEWAY
-        return
-    if not settings._has_tls:
-        yield _WITHOUT_TLS
     may_be_internal = api.scheme == "internal" or api.annotations
     if not may_be_internal and all(_is_private(cidr) for cidr in cidrs("clientCidrs", api.client_cidrs)):
         yield _ONLY_PRIVATE_CLIENTS

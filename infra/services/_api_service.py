@@ -7,12 +7,13 @@ ignores those of the other.
 from ipaddress import ip_network
 
 from .._app import ANSWER_SECONDS, BODY_SECONDS, IDLE_SECONDS
-from ..config.network import _LOAD_BALANCER, cidrs
+from ..config.network import _CLUSTER_IP, _LOAD_BALANCER, cidrs
 from ..config.services import _AWS_ANNOTATION, _AWS_CONTROLLER, Api
 from ..library.kubernetes.flows import ANYWHERE
 from ..library.kubernetes.probes import Port
 from ..library.kubernetes.workload import Exposure
 
+NAME = "scan-api"
 HTTP_PORT = 80
 HTTPS_PORT = 443
 AWS_CONTROLLER = _AWS_CONTROLLER
@@ -34,7 +35,7 @@ def build_service_exposure(
     """With TLS, only port 443 is open: on port 80, a client would send its token before it could be redirected."""
     port = HTTPS_PORT if pods_end_tls or api.certificate_arn else HTTP_PORT
     if api.service_type != _LOAD_BALANCER:
-        return Exposure(port=port, target=target, type=api.service_type, annotations=api.annotations)
+        return Exposure(port=port, target=target, type=_CLUSTER_IP, annotations=api.annotations)
     aws_annotations = (
         (_connection_annotations() if on_aws else {})
         | _scheme_annotations(api)
@@ -94,7 +95,7 @@ def _tls_annotations(api: Api, *, pods_end_tls: bool) -> dict[str, str]:
 
 def _source_ranges(api: Api, *, on_aws: bool) -> tuple[str, ...]:
     """Returns the source ranges; empty means any address. AWS rejects IPv6 ranges on an IPv4-only load balancer."""
-    ranges = cidrs("clientCidrs", api.client_cidrs)
+    ranges = cidrs("clientCidrs", api.client_cidrs or ANYWHERE)
     if ANYWHERE in ranges:
         return ()
     if on_aws and api.annotations.get(f"{_AWS_ANNOTATION}ip-address-type") != "dualstack":

@@ -14,7 +14,7 @@ from .._app import topology
 from ..config.cluster import Rabbitmq, _dns_servers
 from ..config.gateway import Gateway
 from ..config.kafka import Kafka, addresses
-from ..config.network import _LOAD_BALANCER, SERVICE_HOST, Network, cidrs, port_numbers
+from ..config.network import _LOAD_BALANCER, SERVICE_HOST, Network, _client_ranges, cidrs, port_numbers
 from ..config.services import Model, Tracing
 from ..library.cluster import Cluster, Operators
 from ..library.kubernetes import operators
@@ -277,11 +277,14 @@ def _list_client_flows(network: Network, own_gateway: Gateway | None) -> Iterato
         yield Flow(others, API, (scan.HTTP.number,))
         yield Flow(others, AUTHZ, (authz.GRPC.number,))
         return
-    clients = _client_addresses(network)
+    has_issuer = own_gateway is not None and bool(own_gateway.issuer)
+    ranges = _client_addresses(network, has_issuer=has_issuer)
     ends_tls = own_gateway is not None and bool(own_gateway.tls_secret)
     ports = ((gateway.HTTPS if ends_tls else gateway.HTTP).number,)
-    yield Flow(clients, GATEWAY, ports)
-    if ANYWHERE in cast(tuple[str, ...], clients.cidrs):
+    # A port-forward needs no row, because it connects from inside the pod.
+    if ranges:
+        yield Flow(Addresses(ranges), GATEWAY, ports)
+    if ANYWHERE in ranges:
         # On Cilium, no address range matches a pod, such as an ingress controller.
         yield Flow(EVERY_NAMESPACE, GATEWAY, ports)
     yield Flow(GATEWAY, API, (scan.HTTP.number,))
@@ -290,18 +293,14 @@ def _list_client_flows(network: Network, own_gateway: Gateway | None) -> Iterato
         if own_gateway.jwks_uri:
             outside = cidrs("authJwksCidrs", network.jwks_cidrs)
             yield _flow_to_url(GATEWAY, own_gateway.jwks_uri, outside, network.jwks_pod_port)
-    elif not ends_tls:
-        # Allowed even with a gateway: when a running stack gains one, the clients' Service points to the API until the
-        # gateway is ready. Without authentication, a direct call can do no more than one through the gateway.
-        yield Flow(clients, API, (scan.HTTP.number,))
 
 
-def _client_addresses(network: Network) -> Addresses:
+def _client_addresses(network: Network, *, has_issuer: bool) -> tuple[str, ...]:
     """Returns the source addresses that pods see. Behind a load balancer, these are mostly its own or a node's."""
-    ranges = cidrs("clientCidrs", network.client_cidrs)
+    ranges = _client_ranges(network.client_cidrs, network.api_service_type, has_issuer=has_issuer)
     if network.api_service_type == _LOAD_BALANCER and ANYWHERE not in ranges:
         ranges = tuple(dict.fromkeys((*ranges, *cidrs("nodeCidrs", network.node_cidrs))))
-    return Addresses(ranges)
+    return ranges
 
 
 def _list_metrics_flows(network: Network, releases: OperatorReleases, *, own_prometheus: bool) -> Iterator[Flow]:

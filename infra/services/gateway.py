@@ -122,6 +122,7 @@ def configured(args: GatewayArgs) -> Configuration:
         authz=Address(host=f"{authz.SERVICE}.{namespaces.AUTH}.svc", port=cast(int, authz.GRPC.number), is_fixed=True),
         heap_bytes=int(HEAP_SHARE * amount(settings.memory_limit)),
         tokens=tokens if settings.issuer else None,
+        hosts=settings._list_hosts(_api_service.NAME, args.namespace),
         otlp_endpoint=args.platform.otlp_endpoint,
         cors_origins=normalize_origins(settings.cors_origins.split(",")),
         certificate=_CERTIFICATE if settings.tls_secret else None,

@@ -12,6 +12,8 @@ from .scan import API
 
 API_LOCAL_PORT = 8080
 _API_LOCAL_TLS_PORT = 8443
+_FORWARDED_URL = f"http://localhost:{API_LOCAL_PORT}"
+_FORWARDED_TLS_URL = f"https://localhost:{_API_LOCAL_TLS_PORT}"
 NAMED_USER = "-H 'X-User-ID: u1'"
 WITH_TOKEN = '-H "Authorization: Bearer $TOKEN"'
 
@@ -23,8 +25,13 @@ def exports(
 
     ``public_url`` is the URL that clients call, if it differs from the Service's address.
     """
-    url = pulumi.Output.from_input(public_url.removesuffix("/")) if public_url else api_url(scan_api)
     pods_end_tls = bool(gateway and gateway.tls_secret)
+    if public_url:
+        url = pulumi.Output.from_input(public_url.removesuffix("/"))
+    elif gateway and not gateway._client_ranges:
+        url = pulumi.Output.from_input(_FORWARDED_TLS_URL if pods_end_tls else _FORWARDED_URL)
+    else:
+        url = api_url(scan_api)
     user = WITH_TOKEN if gateway and gateway.issuer else NAMED_USER
     return {
         "api_url": url,
@@ -49,7 +56,8 @@ def _format_port_forward(port: int, *, pods_end_tls: bool) -> str:
 def users_of(gateway: Gateway) -> str:
     if gateway.issuer:
         return f"Anyone with a token from {gateway.issuer} for the audience {gateway.audience}"
-    return "Anyone, as the user named in X-User-ID. Set eco2:authIssuer to require tokens"
+    callers = f"Anyone in {', '.join(gateway._client_ranges)}" if gateway._client_ranges else "Only a port-forward"
+    return f"{callers}, as the user named in X-User-ID. Set eco2:authIssuer to require tokens"
 
 
 def api_url(service: Service) -> pulumi.Output[str]:

@@ -14,7 +14,7 @@ from eco2._project.stack_file import (
 )
 from lab.builder.tools import CLOUDNATIVE_PG_BEFORE
 from lab.kubernetes import s3
-from lab.kubernetes.nodes import API_SERVICE_ADDRESS, NODES
+from lab.kubernetes.nodes import API_SERVICE_ADDRESS, NODE_RANGE, NODES
 
 OTHER_RELEASES = {"topologyOperatorImage": TOPOLOGY_OPERATOR_NEXT, "postgresOperatorImage": CLOUDNATIVE_PG_BEFORE}
 """The operator releases that ``--set`` can select by name, by setting."""
@@ -28,6 +28,8 @@ _PLAIN_VALUES = {
     "kubernetesApiCidrs": f"{NODES['dev'][0].address}/32,{API_SERVICE_ADDRESS}/32",
     # The lab has no load balancer. The host reaches Services at their cluster IPs.
     "apiServiceType": "ClusterIP",
+    # Admit the host, so that it needs no port-forward. No pod has an address in this range.
+    "clientCidrs": str(NODE_RANGE),
     # The lab has no public hostnames or certificates.
     "apiUrl": "",
     "apiCertificateArn": "",

@@ -24,6 +24,7 @@ from lab.clients.database import run_query
 from lab.clients.shell import Shell
 from tests.cluster.argocd import Application, running_argocd
 from tests.cluster.brokers import connect_broker
+from tests.cluster.forwarding import forwarded_api
 from tests.cluster.new_user import LAB_FLAGS, empty_lab, find_lab_image, push_image
 from tests.cluster.operator_project import publish_manifests
 from tests.common import manual
@@ -76,7 +77,7 @@ class Reader:
     def assert_scan_completes(self) -> None:
         """The scan also earns a reward, which needs PostgreSQL."""
         user = f"reader-{token_hex(4)}"
-        with httpx.Client(base_url=f"http://{self.shell.get_cluster_ip('scan', 'scan-api')}", timeout=60) as http:
+        with forwarded_api(self.shell) as http:
             scans = Scans(http)
             assert scans.settle(scans.submit_url(CAN, user=user), 300)["status"] == "completed"
         assert run_query(self.shell, f"SELECT 1 FROM reward_decisions WHERE user_id = '{user}'")

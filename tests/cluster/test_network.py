@@ -55,16 +55,12 @@ CLIENTS_OF = {
     ("rabbitmq-system/rabbitmq-cluster-operator", 9782): "monitoring/prometheus",
     ("monitoring/prometheus-operator", 8080): "monitoring/prometheus",
     ("character/character", 50051): "scan/scan-api scan/reward-worker",
-    ("scan/gateway", 8080): "model/model kube-system/kube-dns local-path-storage/local-path-provisioner",
-    ("scan/scan-api", 8000): (
-        "scan/gateway monitoring/prometheus model/model kube-system/kube-dns local-path-storage/local-path-provisioner"
-    ),
+    ("scan/scan-api", 8000): "scan/gateway monitoring/prometheus",
     ("model/model", 8000): "scan/scan-worker",
 }
 """The allowed clients, by server and port.
 
-Without a token issuer, the gateway and the API are open to all addresses, including pods outside the stack's
-namespaces.
+Without a token issuer, no pod may call the gateway. The lab admits only its host, with the setting clientCidrs.
 """
 ROW_OF_SERVER = {
     topology.Server.REDIS: ("redis/redis", 6379),

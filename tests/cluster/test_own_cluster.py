@@ -19,7 +19,9 @@ from app import topology
 from lab.clients.brokers import run_rabbitmqctl
 from lab.clients.shell import Shell
 from lab.kubernetes.nodes import REGISTRY
+from tests.cluster.forwarding import forwarded_api
 from tests.cluster.new_user import LAB_FLAGS, ManifestServer, NewUser, create_new_user, empty_lab, shared_folder
+from tests.cluster.reachability import running_pods
 from tests.cluster.workloads import REWARDS, scaled
 from tests.common.clients import Json, ModelControl, Scans, wait_for
 from tests.common.registry import Registry
@@ -187,11 +189,23 @@ def stand_in_model(user: NewUser) -> Iterator[ModelControl]:
 
 @pytest.mark.usefixtures("deployed", "stand_in_model")
 def test_deployed_stack_completes_scan(user: NewUser, photo: Path) -> None:
-    with httpx.Client(base_url=user.run_shell("pulumi stack output api_url").stdout.strip(), timeout=30) as http:
+    with forwarded_api(user.shell) as http:
         scans = Scans(http)
         status = scans.settle(scans.submit(photo))
     assert status["status"] == "completed", status
     assert status["result"]["answer"]
+
+
+def test_deployed_stack_admits_only_a_port_forward_with_a_local_host(deployed: Shell) -> None:
+    pods = {pod.kind: pod for pod in running_pods(deployed.get("pods")["items"])}
+    service = deployed.get_cluster_ip("scan", "scan-api")
+    targets = [(service, 80), (pods["scan/gateway"].address, 8080), (pods["scan/scan-api"].address, 8000)]
+    neighbour = pods["model/model"]
+    assert neighbour.reaches([(pods["kube-system/kube-dns"].address, 53), *targets]) == [True, False, False, False]
+    with forwarded_api(deployed) as http:
+        assert http.get("/features").status_code == 200
+        rebound = http.get("/features", headers={"Host": "rebound.example:8080"})
+    assert (rebound.status_code, "eco2:allowedHosts" in rebound.text) == (421, True)
 
 
 def test_nodes_pull_image_built_by_setup(user: NewUser, deployed: Shell, registry: Registry) -> None:

@@ -1,4 +1,4 @@
-"""A prod stack with setup's default answers is private, passes doctor, and opens with the steps that setup prints."""
+"""A prod stack with setup's default answers is private, passes doctor, and opens only on request."""
 
 import re
 from collections.abc import Iterator
@@ -44,9 +44,9 @@ def test_doctor_scans_through_a_port_forward(user: NewUser) -> None:
     assert re.search(r"rabbitmq version: rabbitmq/eco2-rabbitmq runs RabbitMQ 4\.\d", output), output
 
 
-def test_client_ranges_open_the_deployed_stack(user: NewUser) -> None:
+def test_deployed_stack_opens_only_with_both_exceptions(user: NewUser) -> None:
     """Only previews the change, because an update would wait for a load balancer controller."""
-    opening = f"{SETUP} --set apiServiceType=LoadBalancer"
-    assert "anybody could act as any user" in user.run_shell(opening, check=False).stderr
-    user.run_shell(f"{SETUP} --set clientCidrs=203.0.113.0/24 && {opening}")
+    opening = f"{SETUP} --set apiServiceType=LoadBalancer --set clientCidrs=203.0.113.0/24"
+    assert "Anybody could act as any user" in user.run_shell(opening, check=False).stdout
+    user.run_shell(f"{opening} --set apiAllowAnonymous=true --set apiAllowPlainHttp=true")
     assert "loadBalancerSourceRanges" in user.run_shell(PREVIEW).stdout

@@ -80,7 +80,7 @@ EXEMPT = {
         "its defaults need GitHub and public registries; test_own_cluster.py adds flags, and test_prompts.py answers "
         "prompts on a terminal"
     ),
-    r"eco2 setup --stack prod --(issuer URL|set clientCidrs=|set apiServiceType=)": (
+    r"eco2 setup --stack prod --(issuer URL|set apiServiceType=)": (
         "it is interactive; test_private_prod.py and test_setup_access.py add --yes"
     ),
     r"python3 -m eco2 check ": "tests/unit/cli/check runs it, and compares its output with the page",

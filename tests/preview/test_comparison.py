@@ -263,10 +263,12 @@ class TestProd:
     def test_public_balancer_and_removed_authentication_stand_out(self, checkout: Repository) -> None:
         checkout.append(PROD, "  eco2:authIssuer: https://login.example\n  eco2:authAudience: eco2")
         checkout.append(PROD, "  eco2:authJwksUri: https://login.example/keys\n  eco2:apiLoadBalancerScheme: internal")
+        checkout.append(PROD, "  eco2:apiServiceType: LoadBalancer")
         checkout.shell(f"git checkout --quiet -b secured && {COMMIT} && git checkout --quiet main -- .")
-        checkout.append(PROD, "  eco2:apiLoadBalancerScheme: internet-facing")
+        checkout.append(PROD, "  eco2:apiServiceType: LoadBalancer\n  eco2:apiLoadBalancerScheme: internet-facing")
+        checkout.append(PROD, "  eco2:apiAllowAnonymous: true\n  eco2:apiAllowPlainHttp: true")
         try:
-            report = checkout.shell("eco2 preview --stack prod --base secured")
+            report = checkout.shell("eco2 preview --stack prod --base secured", fails=True)
         finally:
             checkout.shell("git checkout --quiet --force main")
         assert "eco2:authIssuer" in section(report, Section.SETTINGS)

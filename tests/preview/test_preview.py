@@ -51,9 +51,7 @@ def test_stacks_pass_policies_with_expected_advisories(
         assert POLICY_PACK in result.stdout, "the policy pack did not run"
         assert "[mandatory]" not in result.stdout
     assert plans["dev"].stdout.count("[advisory]  limit-images-by-tag") == 1
-    assert re.findall(r"\[advisory\]  ([\w-]+)", plans["prod"].stdout) == ["require-tls"], (
-        "prod has unexpected advisories"
-    )
+    assert "[advisory]" not in plans["prod"].stdout
 
 
 def test_preview_ends_with_the_contents_of_the_plan(plans: dict[str, subprocess.CompletedProcess[str]]) -> None:

@@ -23,6 +23,16 @@ def test_render_is_reproducible(trees: dict[str, Path], tmp_path: Path) -> None:
     assert contents(tmp_path / "again") == contents(trees["prod"])
 
 
+@pytest.mark.long
+def test_rendered_load_balancer_is_removed_only_on_request(tmp_path: Path) -> None:
+    exceptions = ("apiAllowAnonymous=true", "apiAllowPlainHttp=true")
+    assert render("dev", tmp_path, "apiServiceType=LoadBalancer", *exceptions).returncode == 0
+    before = contents(tmp_path)
+    assert "To keep the load balancer" in render("dev", tmp_path).stderr
+    assert contents(tmp_path) == before
+    assert render("dev", tmp_path, "apiServiceType=ClusterIP").returncode == 0
+
+
 def test_each_file_has_one_object_in_its_wave_folder(tree: Path) -> None:
     assert len(files(tree)) > 200
     for file, content in zip(files(tree), objects(tree), strict=True):

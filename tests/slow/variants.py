@@ -36,10 +36,12 @@ SHARED_CLUSTER = {
 
 # Variants of prod.
 
+OPEN_LOAD_BALANCER = {"apiServiceType": "LoadBalancer", "apiAllowAnonymous": "true", "apiAllowPlainHttp": "true"}
 HIGH_AVAILABILITY = {"highAvailability": "true"}
 HIGH_AVAILABILITY_WITH_EXTRAS = {
     **HIGH_AVAILABILITY,
     **BUILTIN_MODEL,
+    **OPEN_LOAD_BALANCER,
     "backupUrl": "s3://eco2-backups/prod",
     "alertWebhookUrl": f"https://pager.example/{RECEIVER_TOKEN}",
     "alertSlackUrl": f"https://hooks.slack.example/services/{RECEIVER_TOKEN}",
@@ -67,7 +69,7 @@ WITH_TOKENS = {
     "authAudienceClaim": "client_id",
     "corsOrigins": "https://App.example/, http://b:81",
 }
-GATEWAY_TLS = {"gatewayTlsSecret": "gateway-tls"}
+GATEWAY_TLS = WITH_TOKENS | {"apiServiceType": "LoadBalancer", "gatewayTlsSecret": "gateway-tls"}
 
 EXISTING_PROMETHEUS = {
     "monitoringOperator": "false",
@@ -78,7 +80,7 @@ EXISTING_PROMETHEUS = {
     "apiMaxReplicas": "3",
 }
 KEDA = {"workerScaling": "keda", "workerMaxReplicas": "8", "kedaNamespace": "scalers"}
-LOAD_BALANCER_CONTROLLER = {
+LOAD_BALANCER_CONTROLLER = OPEN_LOAD_BALANCER | {
     "apiLoadBalancerClass": "service.k8s.aws/nlb",
     "clientCidrs": "203.0.113.0/24, 198.51.100.7",
 }

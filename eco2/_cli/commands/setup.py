@@ -6,12 +6,12 @@ Docker Desktop, it uses the built-in model and loads the images into the nodes, 
 Setup shows its plan and asks before it writes. It generates passwords, pins the operators' manifests and the images,
 and records your choices in `policies/<stack>.json`. It creates no Kubernetes objects, and never replaces a secret or a
 value that you chose, except that --app-image, --model-image and --rebuild replace the stack's own images, and --set
-replaces CPU and memory requests and limits. Until prod is deployed, setup may replace the initial storageClass,
-rabbitmqNodeDomain and apiServiceType of Pulumi.prod.yaml.
+replaces CPU and memory requests and limits. Until prod is deployed, setup may replace the initial storageClass and
+rabbitmqNodeDomain of Pulumi.prod.yaml.
 
 A new stack gets the newest tested RabbitMQ series, unless you chose an image or the cluster may have data of an
-earlier broker. By default, a new prod gets no load balancer unless it has an issuer or restricted clientCidrs. To add
-one later, pass --set apiServiceType=LoadBalancer. Setup warns about any stack whose load balancer needs no token.
+earlier broker. The API gets a load balancer only if you pass --set apiServiceType=LoadBalancer or a certificate's ARN.
+A public one needs an issuer and a certificate. A production stack needs a cluster that enforces NetworkPolicies.
 
 It uses the registry login of Docker or Podman. Only a registry at localhost, NAME.localhost or a loopback address may
 use plain HTTP. A stack that requires digests, such as prod, needs a registry even on a local cluster.
@@ -82,10 +82,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
     help_text = f"Setup asks for these if the stack sets protectData, as prod does. Pass `{NONE}` to go without one."
     add = parser.add_argument_group("production", help_text).add_argument
-    help_text = (
-        f"your identity provider's issuer URL (the tokens' `iss` claim); `{LATER}` keeps a new stack private, and "
-        f"`{NONE}` accepts a public API without authentication"
-    )
+    help_text = "your identity provider's issuer URL (the tokens' `iss` claim); without one, the API stays private"
     add("--issuer", metavar=f"URL|{LATER}|{NONE}", help=help_text)
     add("--audience", metavar="NAME", help="the tokens' audience (`aud` claim)")
     add("--jwks-uri", metavar="URL", help="the URL of the issuer's public keys (default: discovered from the issuer)")

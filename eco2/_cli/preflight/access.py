@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from eco2._cli import program
 from eco2._cli.findings import Finding, ok_finding, warning_finding
 from eco2._cli.stack import Stack
+from infra.config.exposure import SERVICE_RESOURCE, check_load_balancer_is_kept
 from infra.services._api_service import HTTP_PORT, HTTPS_PORT
 from infra.services.outputs import _format_port_forward
 
@@ -15,7 +16,7 @@ GUIDE = "docs/how-to/production.md#open-the-api"
 
 def is_private(stack: Stack) -> bool:
     """Returns whether the API has no address outside the cluster."""
-    return stack.get(SERVICE_TYPE) == CLUSTER_IP
+    return stack.get(SERVICE_TYPE) != LOAD_BALANCER
 
 
 def has_internal_load_balancer(stack: Stack) -> bool:
@@ -23,14 +24,15 @@ def has_internal_load_balancer(stack: Stack) -> bool:
     return program.load_settings(stack)._has_internal_load_balancer
 
 
-def is_open_to_anybody(stack: Stack) -> bool:
-    """Returns whether the internet may be able to call the API without a token. Raises ``SettingsError``."""
-    return program.load_settings(stack).is_open_to_anybody
-
-
 def port_forward_command(stack: Stack) -> str:
     has_tls = stack.has_setting("gatewayTlsSecret")
     return _format_port_forward(HTTPS_PORT if has_tls else HTTP_PORT, pods_end_tls=has_tls)
+
+
+def check_kept_load_balancer(stack: Stack) -> None:
+    """Raises ``SettingsError`` if the update would refuse to remove the API's load balancer."""
+    services = (resource.get("outputs", {}) for resource in stack.resources if resource["type"] == SERVICE_RESOURCE)
+    check_load_balancer_is_kept(stack.get(SERVICE_TYPE), services)
 
 
 def check_access(stack: Stack) -> Iterator[Finding]:
@@ -48,8 +50,6 @@ def check_access(stack: Stack) -> Iterator[Finding]:
 
 
 def _describe_callers(stack: Stack) -> str:
-    if is_private(stack):
-        return "Clients inside the cluster"
-    if has_internal_load_balancer(stack):
-        return "Clients in the load balancer's private network"
-    return "Anybody who reaches its load balancer" if is_open_to_anybody(stack) else "Clients in eco2:clientCidrs"
+    if stack.has_setting("clientCidrs"):
+        return "Clients in eco2:clientCidrs"
+    return "Whoever may forward its port" if is_private(stack) else "Anybody who reaches its load balancer"

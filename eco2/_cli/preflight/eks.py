@@ -161,7 +161,7 @@ def _check_addons(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
         yield warning_finding("aws", text, {"awsCniOnNodes": "false"})
 
 
-def _will_create_load_balancer(stack: Stack, cluster: ClusterClient) -> bool:
+def will_create_load_balancer(stack: Stack, cluster: ClusterClient) -> bool:
     """The class and scheme of an existing load balancer must stay, because a change would replace it."""
     if stack.get(SERVICE_TYPE) != LOAD_BALANCER:
         return False
@@ -173,7 +173,7 @@ def _will_create_load_balancer(stack: Stack, cluster: ClusterClient) -> bool:
 
 def _check_load_balancer(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     """AWS adds the class only to a new Service. Without it, a deployed one gets a public Classic Load Balancer."""
-    if not _will_create_load_balancer(stack, cluster):
+    if not will_create_load_balancer(stack, cluster):
         return
     if is_auto_mode(cluster):
         controller, wanted = "EKS Auto Mode's load balancing", _AUTO_MODE_CLASS

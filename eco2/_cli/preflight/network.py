@@ -8,6 +8,7 @@ from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_find
 from eco2._cli.manifests import required_manifest_keys
 from eco2._cli.preflight.operators import find_deployment
 from eco2._cli.preflight.platforms import SYSTEM, find_daemon_set, is_auto_mode, is_eks, is_gke
+from eco2._cli.preflight.settings import is_production
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, Object, labels_of, name_of, namespace_of
 from eco2._project.stack_file import POSTGRES
@@ -15,6 +16,18 @@ from infra.config.network import SERVICE_HOST, cidrs, port_numbers
 from infra.services._api_service import AWS_CONTROLLER
 
 AWS_CONTROLLER_NAME = "aws-load-balancer-controller"
+_POLICY_AGENTS = (
+    "anetd",
+    "antrea-agent",
+    "azure-npm",
+    "calico-node",
+    "canal",
+    "cilium",
+    "kube-network-policies",
+    "kube-router",
+)
+"""The DaemonSets that enforce NetworkPolicies."""
+_AKS_LABEL = "kubernetes.azure.com/cluster"
 _PORT_KEY_BY_URL_KEY = {"modelBaseUrl": "modelPodPort", "otlpEndpoint": "otlpPodPort", "authJwksUri": "authJwksPodPort"}
 
 
@@ -59,9 +72,14 @@ def target_ports(service: Object, port: int, pods: list[Object]) -> set[int]:
 
 
 def check_enforcement(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
-    """EKS and GKE accept NetworkPolicies even when they do not enforce them."""
-    if advice := _enforcement_advice(cluster):
-        yield warning_finding("network policies", f"The cluster does not enforce NetworkPolicies. {advice}")
+    """Every cluster accepts NetworkPolicies, also one that does not enforce them."""
+    if not (advice := _enforcement_advice(cluster)):
+        return
+    text = "The cluster does not enforce NetworkPolicies"
+    if stack.is_eco2:
+        text += ", so any pod could read and erase users' data without a token"
+    report = failed_finding if is_production(stack) else warning_finding
+    yield report("network policies", f"{text}. {advice}")
 
 
 def _enforcement_advice(cluster: ClusterClient) -> str:
@@ -70,14 +88,26 @@ def _enforcement_advice(cluster: ClusterClient) -> str:
         config = (cluster.get("configmaps", "amazon-vpc-cni", SYSTEM) or {}).get("data") or {}
         if config.get("enable-network-policy-controller") != "true":
             return f'Set enable-network-policy-controller: "true" in the ConfigMap {SYSTEM}/amazon-vpc-cni.'
-    if any(find_daemon_set(cluster, name) for name in ("anetd", "calico-node", "cilium")):
+    if any(find_daemon_set(cluster, name) for name in _POLICY_AGENTS):
         return ""
     if is_gke(cluster):
-        return "Use Dataplane V2, or enable network policy enforcement for the cluster."
-    plugin = find_daemon_set(cluster, "aws-node")
-    containers = plugin["spec"]["template"]["spec"]["containers"] if plugin else []
-    is_off = any("--enable-network-policy=false" in container.get("args", ()) for container in containers)
-    return "Set enableNetworkPolicy in the add-on vpc-cni." if is_off else ""
+        return (
+            "Use a cluster with Dataplane V2, or run `gcloud container clusters update NAME` first with "
+            "--update-addons=NetworkPolicy=ENABLED and then with --enable-network-policy, which recreates the nodes."
+        )
+    if any(_AKS_LABEL in labels_of(node) for node in cluster.items("nodes")):
+        return (
+            "Run `az aks update --resource-group GROUP --name NAME --network-policy calico`, which reimages the nodes."
+        )
+    if plugin := find_daemon_set(cluster, "aws-node"):
+        containers = plugin["spec"]["template"]["spec"]["containers"]
+        is_on = any("--enable-network-policy=true" in container.get("args", ()) for container in containers)
+        return "" if is_on else 'Add "enableNetworkPolicy": "true" to the configuration values of the add-on vpc-cni.'
+    if flannel := find_daemon_set(cluster, "kube-flannel-ds"):
+        # Flannel's chart can add a container that enforces them.
+        is_alone = len(flannel["spec"]["template"]["spec"]["containers"]) == 1
+        return "Flannel ignores them. Install kube-network-policies or Calico beside it." if is_alone else ""
+    return ""
 
 
 def check_api_server(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:

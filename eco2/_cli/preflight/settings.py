@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from eco2._cli import program
 from eco2._cli.findings import Finding, failed_finding, ok_finding, set_command, warning_finding
-from eco2._cli.preflight.access import check_access, is_private
+from eco2._cli.preflight.access import check_access, check_kept_load_balancer, is_private
 from eco2._cli.preflight.nodes import REPLICAS_OF_STORES, find_application_nodes
 from eco2._cli.preflight.platforms import has_node_autoscaler, is_autopilot
 from eco2._cli.stack import Stack
@@ -27,6 +27,7 @@ def check_settings(stack: Stack) -> Iterator[Finding]:
     if stack.is_eco2:
         try:
             program.load_settings(stack)
+            check_kept_load_balancer(stack)
         except SettingsError as error:
             yield failed_finding("settings", str(error))
         else:
@@ -60,10 +61,9 @@ def check_api(stack: Stack) -> Iterator[Finding]:
     if not stack.is_eco2 or (is_private(stack) and not is_production(stack)):
         return
     settings = program.load_settings(stack)
-    if settings.own_gateway is not None or settings.is_open_to_anybody:
-        yield from check_access(stack)
     if settings.own_gateway is None:
         return
+    yield from check_access(stack)
     if not settings._has_tls:
         command = f"eco2 setup --stack {stack.name} --certificate {'SECRET' if is_private(stack) else 'ARN_OR_SECRET'}"
         yield warning_finding("certificate", "The API serves plain HTTP.", command=command)

@@ -13,12 +13,13 @@ _WORDS = Names(
     deletion="retention retain reclaim protect protection destroy expiration",
     encryption="encrypted encryption kms tls mtls ssl https certificate",
     verification="insecure verify digests cors waf",
-    authentication="auth authn authentication authorization mfa sso",
+    authentication="auth authn authentication authorization mfa sso anonymous",
     tokens="jwt jwks oidc oauth oauth2 issuer audience",
 )
 """A name with one of these words is a safeguard."""
 _PHRASES = Names(
     availability="*highAvailability* *multiAz*",
+    encryption="*plainHttp*",
     buckets="*publicAccessBlock*",
     expiry="*lifecycleConfiguration* lifecyclePolicy* *lifecycleRule*",
 )

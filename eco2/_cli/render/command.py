@@ -21,9 +21,12 @@ from eco2._cli.render import applying, argocd, directory, plan, secrets
 from eco2._cli.render.objects import check_known, render_object
 from eco2._cli.render.plan import PlannedResource
 from eco2._cli.render.waves import assign_waves
+from eco2._cli.stack import SCAN
 from eco2._engine.settings import needed_secrets, optional_secrets, program_secrets
 from eco2._engine.workspace import Workspace
 from eco2._project.stack_file import NAMESPACE, read_stack_file
+from infra.config.exposure import check_load_balancer_is_kept
+from infra.library.checks import SettingsError
 
 GUIDE = "README.md"
 
@@ -59,8 +62,11 @@ def render_stack(checkout: Checkout, options: RenderOptions) -> None:
         )
         resources = preview_plan(workspace)
         written = read_stack_file(workspace.stack_file)["config"]
-        needed = needed_secrets({"config": add_declared_settings(temporary, written)})
+        values = add_declared_settings(temporary, written)
+        needed = needed_secrets({"config": values})
         project = read_stack_file(temporary.project / "Pulumi.yaml")["name"]
+    if any(resource.type == SCAN for resource in resources):
+        _check_rendered_load_balancer(options.out, values.get("eco2:apiServiceType", ""))
     schema = yaml.safe_load((checkout.root / "Pulumi.yaml").read_text())["config"]
     descriptions = dict.fromkeys(program_secrets(stack_config), "A secret setting of your program")
     files = build_output_files(resources, descriptions | {key: schema[key]["description"] for key in needed})
@@ -74,6 +80,15 @@ def render_stack(checkout: Checkout, options: RenderOptions) -> None:
     say(f"{sum(name.endswith('.yaml') for name in files)} objects in {options.out}, see its {GUIDE}")
     for key in unset:
         say(f"placeholder: {key} is {left_open[key]!r}; set the real value with --set {key}=…")
+
+
+def _check_rendered_load_balancer(out: Path, service_type: str) -> None:
+    """The program sees only an empty state here, so the files of the last run stand for what is deployed."""
+    try:
+        services = [yaml.safe_load(file.read_bytes()) for file in out.glob("wave-*/service.*.yaml")]
+        check_load_balancer_is_kept(service_type, filter(None, services))
+    except (SettingsError, yaml.YAMLError) as error:
+        raise CliError(f"{out}: {error}") from None
 
 
 def preview_plan(workspace: Workspace) -> list[PlannedResource]:

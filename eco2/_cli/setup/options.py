@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, fields
 
 NONE = "none"
 LATER = "later"
-"""The default answer about the issuer. Unlike ``NONE``, it does not accept an API that is open to anybody."""
+"""The default answer about the issuer. It means the same as ``NONE``."""
 MODELS = ("builtin", "external")
 ALERTS = ("slack", "webhook", NONE)
 ARCHITECTURES = ("amd64", "arm64", "amd64,arm64")

@@ -59,8 +59,6 @@ class SetupPlan:
         self._reasons: dict[str, str] = {}
         self.asked_for: set[str] = set()
         """The keys whose values come from the user."""
-        self.is_exempt_from_tokens: bool | None = None
-        """Whether the policy file should exempt the API from require-tokens. None leaves the file as it is."""
 
     @property
     def stack(self) -> Stack:

@@ -55,14 +55,14 @@ class PolicyFile:
             self._add_setting_value("require-secrets-of-pods", "given", f"scan/{stack.get('gatewayTlsSecret')}")
         if any(key in changed and stack.has_setting(key) for key in ("gatewayTlsSecret", "apiCertificateArn")):
             self._rules.setdefault("require-tls", "mandatory")
-        if "authIssuer" in changed and stack.has_setting("authIssuer"):
-            self._rules.pop("require-tokens", None)
-        if "apiServiceType" in changed and stack.get("apiServiceType") == "LoadBalancer":
+        # A setting that the user repeats counts too, because a new release may have replaced the policy file.
+        named = changed | {key.removeprefix("eco2:") for key in plan.asked_for}
+        if "apiServiceType" in named and stack.get("apiServiceType") == "LoadBalancer":
             self._add_setting_value("forbid-public-services", "services", _API)
-        if plan.is_exempt_from_tokens:
-            self._add_setting_value("require-tokens", "services", _API)
-        elif plan.is_exempt_from_tokens is not None:
+        if "authIssuer" in changed and stack.has_setting("authIssuer"):
             self._remove_token_exemption()
+        elif "apiAllowAnonymous" in named and stack.is_on("apiAllowAnonymous"):
+            self._add_setting_value("require-tokens", "services", _API)
 
     def _remove_token_exemption(self) -> None:
         rule = self._rules.get("require-tokens")

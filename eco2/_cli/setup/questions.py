@@ -13,12 +13,11 @@ from eco2._base.console import replace_control_characters, say
 from eco2._base.errors import CliError
 from eco2._cli.asking import Prompter, read_file_or_stdin
 from eco2._cli.images.registry import Reference
-from eco2._cli.preflight.access import is_private
+from eco2._cli.preflight.access import CLUSTER_IP, SERVICE_TYPE, is_private
 from eco2._cli.preflight.settings import can_use_aws_backups, is_production
 from eco2._cli.setup import options as flags
-from eco2._cli.setup.access import may_be_open, wants_load_balancer
 from eco2._cli.setup.options import LATER, NONE, SetupOptions
-from eco2._cli.setup.plan import SetupPlan, is_copy_of_prod
+from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
 from eco2._project.stack_file import (
     BACKUP_SECRETS,
@@ -105,8 +104,6 @@ class Questions:
         self._options = options
         self._prompter = prompter
         self._is_local = is_local
-        self.issuer = options.issuer
-        """This run's answer about the issuer: a URL, ``LATER``, ``NONE``, or "" if the question was not due."""
 
     def ask_questions(self) -> None:
         if not self._plan.before.is_eco2:
@@ -169,9 +166,8 @@ class Questions:
     def _ask_issuer(self) -> None:
         plan = self._plan
         options = self._options
-        self.issuer = self.issuer or self._decide_issuer()
-        if self.issuer:
-            plan.choose_setting("authIssuer", "" if self.issuer in (LATER, NONE) else self.issuer, "--issuer")
+        if answer := options.issuer or self._prompt_for_issuer():
+            plan.choose_setting("authIssuer", "" if answer in (LATER, NONE) else answer, "--issuer")
         if options.audience:
             plan.choose_setting("authAudience", options.audience, "--audience")
         if options.jwks_uri:
@@ -191,43 +187,22 @@ class Questions:
             if address := discover_jwks_url(issuer) or self._prompter.ask_text(question, "--jwks-uri or --jwks-file"):
                 plan.choose_setting("authJwksUri", address, "--jwks-uri")
 
-    def _decide_issuer(self) -> str:
-        """Asks a new stack if it is for production, or if anybody could call its API. Otherwise returns ""."""
-        plan = self._plan
-        stack = plan.stack
-        is_answered = plan.before.is_chosen("authIssuer") or stack.has_setting("authIssuer")
-        if stack.is_deployed or is_answered or stack.is_chosen("gatewayNamespace"):
-            return ""
-        is_set_empty = stack.is_chosen("authIssuer")
-        if not is_set_empty and (is_production(stack) or (self._prompter.has_terminal and may_be_open(stack))):
-            return self._prompt_for_issuer()
-        if not may_be_open(stack):
-            return ""
-        # A load balancer that the user has chosen stays, with a warning. The one in Pulumi.prod.yaml is only a default.
-        return LATER if is_copy_of_prod(stack) and not self._asks_for_load_balancer() else NONE
-
-    def _asks_for_load_balancer(self) -> bool:
-        return wants_load_balancer(self._plan) or self._options.certificate.startswith("arn:")
-
     def _prompt_for_issuer(self) -> str:
-        """There is no default if the user has asked for a load balancer that nothing else protects."""
+        """Returns "" if the question is not due."""
+        if not self._is_due("authIssuer", "gatewayNamespace"):
+            return ""
         question = "What is the issuer URL (`iss` claim) of your identity provider?"
-        if may_be_open(self._plan.stack):
-            question += f" The answer `{NONE}` opens the API to anybody."
-            if self._asks_for_load_balancer():
-                return self._prompter.ask_text(question, f"--issuer …|{NONE}")
-            question += f" With `{LATER}`, it stays private."
-        return self._prompter.ask_text(question, f"--issuer …|{LATER}|{NONE}", default=LATER)
+        return self._prompter.ask_text(question, f"--issuer …|{LATER}", default=LATER)
 
     def _prompt_for_certificate(self) -> str:
-        """A new private stack can use no certificate: an ARN needs a load balancer, and a Secret needs a namespace."""
+        """A new stack can use only an ARN, which needs a load balancer. A Secret needs the stack's namespace."""
         stack = self._plan.stack
-        if is_private(stack) or (self.issuer == LATER and may_be_open(stack)):
+        may_open = stack.has_setting("authIssuer") and stack.get(SERVICE_TYPE) != CLUSTER_IP
+        if not stack.has_setting("awsClusterName") or (is_private(stack) and not may_open):
             return NONE
-        if stack.has_setting("awsClusterName"):
-            question = "What is the ARN of the API's certificate in AWS Certificate Manager?"
-        else:
-            question = "Which Secret holds the API's TLS certificate? Answer none until after the first update."
+        question = "What is the ARN of the API's certificate in AWS Certificate Manager?"
+        if is_private(stack):
+            question += f" It adds a public load balancer. With `{NONE}`, the API stays private."
         return self._prompter.ask_text(question, f"--certificate …|{NONE}", default=NONE)
 
     def _ask_certificate(self) -> None:

@@ -136,7 +136,7 @@ def test_interactive_setup_asks_each_question_once(user: User, pulumi: Any) -> N
     user.monkeypatch.delenv("PULUMI_CONFIG_PASSPHRASE_FILE")
     left = user.types(
         *("neither", "external", "", " sk-123 "),
-        *("https://id.example", "eco2", ""),
+        *("https://id.example", "eco2"),
         *("s3://backups/prod", "https://s3.example", "AKIA1", "hidden", "none"),
         *("registry.example/me", "y"),
         *("phrase", "typo", "phrase", "phrase"),
@@ -153,7 +153,7 @@ def test_non_interactive_setup_lists_missing_flags(user: User) -> None:
     user.cluster = clusters.gke()
     with pytest.raises(CliError) as error:
         user.setup("--stack prod --yes")
-    for flag in ("--model", "--issuer", "--certificate", "--backup-url", "--alerts", "--registry"):
+    for flag in ("--model", "--issuer", "--backup-url", "--alerts", "--registry"):
         assert flag in str(error.value)
 
 
@@ -310,6 +310,10 @@ def test_setup_writes_nothing_for_prod_on_auto_mode(user: User, capsys: pytest.C
     assert user.files() == before
 
     user.cluster = clusters.auto_mode().with_objects(storageclasses=[clusters.storage_class("auto", AUTO_MODE_DRIVER)])
+    enforcing = clusters.k8s_object(
+        "amazon-vpc-cni", clusters.SYSTEM, data={"enable-network-policy-controller": "true"}
+    )
+    user.cluster.with_objects(configmaps=[enforcing])
     assert user.setup(f"{PROD} {OPT_OUT_FLAGS} --set awsClusterName=") == 0
     assert (user.config("prod")["storageClass"], user.config("prod")["highAvailability"]) == ("auto", "true")
 

@@ -13,7 +13,7 @@ from eco2._cli.preflight.eks import check_eks
 from eco2._cli.setup.command import _connect_to_cluster, apply_fixes
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
-from tests.slow.cli.test_setup import OPT_OUT_FLAGS, PROD, User
+from tests.slow.cli.test_setup import PROD, User
 from tests.slow.cli.test_setup import user as user
 from tests.unit.cli import clusters
 from tests.unit.cli.check_results import Stacks
@@ -25,6 +25,7 @@ PRIVATE = f"{NEW} --issuer later"
 AGAIN = "--stack prod --yes"
 OPEN = f"{AGAIN} --set apiServiceType=LoadBalancer"
 ISSUER = "--issuer https://id.example --audience eco2"
+EXCEPTIONS = "--set apiAllowAnonymous=true --set apiAllowPlainHttp=true"
 OFFICE = "203.0.113.0/24"
 CERTIFICATE = (
     "--certificate arn:aws:acm:eu-west-1:123456789012:certificate/0a1b2c3d-0000-4000-8000-000000000000 --api-url none"
@@ -38,14 +39,24 @@ def eks() -> clusters.FakeCluster:
 
 def access(user: User) -> tuple[str, bool]:
     """Returns the Service's type, and whether it is exempt from require-tokens."""
-    return user.config("prod")["apiServiceType"], "require-tokens" in user.policies("prod")
+    return user.config("prod").get("apiServiceType", "ClusterIP"), "require-tokens" in user.policies("prod")
+
+
+def refusal(user: User, words: str, capsys: pytest.CaptureFixture[str]) -> str:
+    """Returns the output of a run that must fail without writing anything."""
+    before = user.files()
+    capsys.readouterr()
+    assert user.setup(words) == 1
+    assert user.files() == before
+    return capsys.readouterr().out
 
 
 def deploy(user: User, pulumi: Any, cluster: clusters.FakeCluster) -> None:
     config = user.config("prod")
     root = {"type": "pulumi:pulumi:Stack", "urn": "", "outputs": {"api_users": f"Anyone {config['authIssuer']}"}}
-    pulumi.stacks["prod"] = [root, clusters.namespace_in_state("default")]
-    service = clusters.k8s_object("scan-api", "scan", spec={"type": config["apiServiceType"]})
+    service = clusters.k8s_object("scan-api", "scan", spec={"type": access(user)[0]})
+    in_state = clusters.state_resource("core/v1:Service", "scan/scan-api") | {"outputs": service}
+    pulumi.stacks["prod"] = [root, clusters.namespace_in_state("default"), in_state]
     user.cluster = cluster.with_objects(services=[service], nodes=clusters.data_nodes(3))
 
 
@@ -62,79 +73,34 @@ def test_default_answers_keep_prod_private(user: User, cluster: Any, capsys: pyt
     assert user.files() == before
 
 
-@pytest.mark.parametrize(
-    ("words", "expected"),
-    [
-        ("--issuer none", ("LoadBalancer", True)),
-        (ISSUER, ("LoadBalancer", False)),
-        (f"{ISSUER} --set apiServiceType=ClusterIP", ("ClusterIP", False)),
-        (f"--issuer later --set clientCidrs={OFFICE}", ("LoadBalancer", False)),
-        ("--issuer later --set clientCidrs=0.0.0.0/1,128.0.0.0/1", ("ClusterIP", False)),
-        ("--issuer later --set apiLoadBalancerScheme=internal", ("ClusterIP", False)),
-        ("--issuer later --set clientCidrs=office --force", ("ClusterIP", False)),
-        ("--set gatewayNamespace=ingress", ("ClusterIP", False)),
-    ],
-)
-def test_access_of_new_prod_on_gke(user: User, words: str, expected: tuple[str, bool]) -> None:
+@pytest.mark.parametrize("cluster", [clusters.gke, eks])
+def test_issuer_and_default_answers_open_no_load_balancer(user: User, cluster: Any) -> None:
+    user.cluster = cluster()
+    user.types("https://id.example", "eco2", "", "", "")
+    assert user.setup(PROD) == 0
+    assert (user.config("prod")["authIssuer"], access(user)) == ("https://id.example", ("ClusterIP", False))
+
+
+def test_certificate_that_is_typed_on_eks_opens_the_api(user: User) -> None:
+    user.cluster = eks()
+    user.types(CERTIFICATE.split()[1], "https://api.example.com")
+    assert user.setup(f"{NEW} {ISSUER}") == 0
+    assert access(user) == ("LoadBalancer", False)
+    assert user.policies("prod")["forbid-public-services"] == {"services": ["scan/scan-api"]}
+
+
+@pytest.mark.parametrize("words", ["--issuer none", f"--issuer later --set clientCidrs={OFFICE}"])
+def test_new_prod_stays_private_unless_a_load_balancer_is_requested(user: User, words: str) -> None:
     user.cluster = clusters.gke()
-    assert user.setup(f"{NEW} --certificate none {words}") == 0
-    assert access(user) == expected
+    assert user.setup(f"{NEW} {words}") == 0
+    assert access(user) == ("ClusterIP", False)
+    assert "forbid-public-services" not in user.policies("prod")
 
 
-@pytest.mark.parametrize(
-    ("words", "expected"),
-    [
-        ("", "ClusterIP"),
-        ("--set authIssuer=", "ClusterIP"),
-        ("--set apiServiceType=LoadBalancer", "LoadBalancer"),
-        ("--issuer none", "LoadBalancer"),
-    ],
-)
-@pytest.mark.parametrize("protects_data", [False, True])
-def test_access_does_not_depend_on_protect_data(
-    user: User, capsys: pytest.CaptureFixture[str], protects_data: bool, words: str, expected: str
-) -> None:
-    user.cluster = clusters.gke()
-    file = user.folder / "Pulumi.prod.yaml"
-    file.write_text(file.read_text().replace("protectData: true", f"protectData: {str(protects_data).lower()}"))
-    if protects_data and "ssuer" not in words:
-        words += " --set authIssuer="  # Without a terminal, a production stack needs an answer.
-    for command in (f"{NEW} --certificate none {words}", AGAIN):
-        assert user.setup(command) == 0
-        assert user.config("prod")["apiServiceType"] == expected
-        assert ("Anybody who reaches" if expected == "LoadBalancer" else "API is private") in capsys.readouterr().out
-
-
-@pytest.mark.parametrize(
-    ("name", "deleted"),
-    [
-        ("prod", "protectData"),
-        ("prod", "protectData|aws|Replicas|Seconds"),
-        ("staging", "protectData"),
-        ("staging", "protectData|aws"),
-    ],
-)
-def test_prod_with_deleted_lines_stays_private(user: User, name: str, deleted: str) -> None:
-    user.cluster = clusters.gke()
-    lines = (user.folder / "Pulumi.prod.yaml").read_text().splitlines(keepends=True)
-    (user.folder / f"Pulumi.{name}.yaml").write_text("".join(line for line in lines if not re.search(deleted, line)))
-    for command in (NEW, AGAIN):
-        assert user.setup(command.replace("--stack prod", f"--stack {name}")) == 0
-        assert user.config(name)["apiServiceType"] == "ClusterIP"
-
-
-@pytest.mark.parametrize("has_terminal", [False, True])
-def test_dev_with_a_load_balancer_is_asked_or_warned(
-    user: User, capsys: pytest.CaptureFixture[str], has_terminal: bool
-) -> None:
-    user.cluster = clusters.gke()
-    file = user.folder / "Pulumi.dev.yaml"
-    file.write_text(f"{file.read_text()}  eco2:apiServiceType: LoadBalancer\n")
-    if has_terminal:
-        user.types("")
+def test_prod_needs_a_cluster_that_enforces_network_policies(user: User, capsys: pytest.CaptureFixture[str]) -> None:
+    user.cluster = clusters.gke().without("daemonsets")
+    assert re.search(r"(?m)^failed +network policies: .*--enable-network-policy", refusal(user, PRIVATE, capsys))
     assert user.setup(PROD.replace("--stack prod", "--stack dev")) == 0
-    assert user.config("dev")["apiServiceType"] == ("ClusterIP" if has_terminal else "LoadBalancer")
-    assert ("API is private" if has_terminal else "Anybody who reaches") in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(
@@ -143,7 +109,10 @@ def test_dev_with_a_load_balancer_is_asked_or_warned(
 def test_deployed_api_without_aws_resources_opens_with_a_class(stack: Stacks, cluster: Any, expected: str) -> None:
     private = clusters.k8s_object("scan-api", "scan", spec={"type": "ClusterIP"})
     live = cluster().with_objects(services=[private])
-    deployed = replace(stack("prod", awsClusterName=""), resources=(clusters.namespace_in_state("default"),))
+    deployed = replace(
+        stack("prod", awsClusterName="", apiServiceType="LoadBalancer"),
+        resources=(clusters.namespace_in_state("default"),),
+    )
     assert "cannot reach" not in str(list(check_eks(deployed, live)))
     plan = SetupPlan(deployed)
     apply_fixes(plan, live, {"aws": check_eks})
@@ -162,20 +131,20 @@ def test_new_stack_with_an_esc_environment_is_warned_about_its_kubeconfig(
 
 def test_internal_load_balancer_needs_no_exemption(user: User) -> None:
     user.cluster = eks()
-    assert user.setup(f"{PRIVATE} {CERTIFICATE} --set apiLoadBalancerScheme=internal") == 0
+    assert (
+        user.setup(f"{PRIVATE} {CERTIFICATE} --set apiLoadBalancerScheme=internal --set clientCidrs=10.1.0.0/16") == 0
+    )
     assert access(user) == ("LoadBalancer", False)
 
 
 @pytest.mark.parametrize("is_deployed", [False, True])
-@pytest.mark.parametrize("choice", [0, 1], ids=["issuer", "ranges"])
 def test_printed_steps_open_the_api_on_eks(
-    user: User, pulumi: Any, capsys: pytest.CaptureFixture[str], choice: int, is_deployed: bool
+    user: User, pulumi: Any, capsys: pytest.CaptureFixture[str], is_deployed: bool
 ) -> None:
     user.cluster = eks()
-    assert user.setup(f"{PRIVATE} --set apiServiceType=ClusterIP") == 0
-    output = capsys.readouterr().out.replace("URL", "https://id.example").replace("RANGES", OFFICE)
-    *protections, opening = re.findall(r"(?m)^  eco2 setup (.*)", output)
-    for words in (protections[choice], f"{opening} {CERTIFICATE}"):
+    assert user.setup(PRIVATE) == 0
+    output = capsys.readouterr().out.replace("URL", "https://id.example").replace("--certificate ARN", CERTIFICATE)
+    for words in re.findall(r"(?m)^  eco2 setup (.*)", output):
         assert access(user) == ("ClusterIP", False)
         if is_deployed:
             deploy(user, pulumi, eks())
@@ -191,31 +160,34 @@ def test_load_balancer_on_eks_waits_until_the_issuer_is_deployed(user: User, pul
     deploy(user, pulumi, eks())
     assert user.setup(f"{AGAIN} {ISSUER}") == 0
     with pytest.raises(CliError, match="does not check this issuer's tokens yet"):
-        user.setup(OPEN)
+        user.setup(f"{OPEN} {CERTIFICATE}")
 
 
-def test_unprotected_api_opens_only_with_issuer_none(user: User) -> None:
+def test_unprotected_api_opens_only_with_both_exceptions(user: User, capsys: pytest.CaptureFixture[str]) -> None:
     user.cluster = clusters.gke()
     user.setup(PRIVATE)
-    with pytest.raises(CliError, match="anybody could act as any user"):
-        user.setup(OPEN)
-    assert user.setup(f"{OPEN} --issuer none") == 0
+    assert "Anybody could act as any user" in refusal(user, f"{OPEN} --issuer none", capsys)
+    assert "over plain HTTP" in refusal(user, f"{OPEN} {ISSUER}", capsys)
+    assert user.setup(f"{OPEN} {EXCEPTIONS}") == 0
     assert access(user) == ("LoadBalancer", True)
 
 
-@pytest.mark.parametrize("words", [CERTIFICATE, "--certificate none --set apiServiceType=LoadBalancer"])
-def test_requested_load_balancer_needs_an_explicit_answer(user: User, words: str) -> None:
-    user.cluster = eks()
-    with pytest.raises(CliError, match="anybody could act as any user"):
-        user.setup(f"{PRIVATE} {words}")
-    left = user.types("", "none")
-    assert user.setup(f"{NEW} {words}") == 0
-    assert (list(left), access(user)) == ([], ("LoadBalancer", True))
+@pytest.mark.parametrize("cluster", [clusters.gke, eks])
+def test_load_balancer_in_the_stack_file_is_refused_with_default_answers(
+    user: User, capsys: pytest.CaptureFixture[str], cluster: Any
+) -> None:
+    """Projects that an earlier `eco2 init` wrote have this line."""
+    user.cluster = cluster()
+    file = user.folder / "Pulumi.prod.yaml"
+    file.write_text(f"{file.read_text()}  eco2:apiServiceType: LoadBalancer\n")
+    user.types("")
+    assert "over plain HTTP" in refusal(user, f"{NEW} {ISSUER}", capsys)
+    assert user.setup(f"{NEW} {ISSUER} --set apiServiceType=ClusterIP") == 0
 
 
 def test_deployed_open_stack_does_not_change(user: User, pulumi: Any) -> None:
-    user.cluster = clusters.eks()
-    user.setup(f"{PROD} {OPT_OUT_FLAGS}")
+    user.cluster = eks()
+    user.setup(f"{PRIVATE} --certificate none --set apiServiceType=LoadBalancer {EXCEPTIONS}")
     deploy(user, pulumi, eks())
     before = user.files()
     assert user.setup(AGAIN) == user.setup(f"{AGAIN} --issuer later") == 0
@@ -224,21 +196,37 @@ def test_deployed_open_stack_does_not_change(user: User, pulumi: Any) -> None:
     assert user.files() == before
 
 
+def test_deployed_load_balancer_needs_its_setting(user: User, pulumi: Any, capsys: pytest.CaptureFixture[str]) -> None:
+    """A checkout that pulls the private Pulumi.prod.yaml loses the setting and the policies' exemptions."""
+    user.cluster = eks()
+    policies = user.folder / "policies" / "prod.json"
+    shipped = policies.read_text()
+    user.setup(f"{PRIVATE} --certificate none --set apiServiceType=LoadBalancer {EXCEPTIONS}")
+    deploy(user, pulumi, eks())
+    before = user.config("prod")
+    file = user.folder / "Pulumi.prod.yaml"
+    file.write_text(re.sub(r".*apiServiceType.*\n", "", file.read_text()))
+    policies.write_text(shipped)
+    assert "To keep the load balancer, set apiServiceType" in refusal(user, AGAIN, capsys)
+    assert user.setup(f"{OPEN} {EXCEPTIONS}") == 0
+    assert user.config("prod") == before
+    assert {"require-tokens", "forbid-public-services"} <= user.policies("prod").keys()
+
+
 def test_exemptions_of_other_services_stay(user: User) -> None:
     user.cluster = clusters.gke()
     rules = {"require-tokens": {"services": ["scan/scan-api", "scan/demo"]}}
     (user.folder / "policies" / "prod.json").write_text(json.dumps(rules))
-    user.setup(PRIVATE)
+    user.setup(f"{NEW} --certificate none {ISSUER}")
     assert user.policies("prod")["require-tokens"] == {"services": ["scan/demo"]}
 
 
 @pytest.mark.parametrize(
     ("values", "callers"),
     [
-        ({}, "Anybody"),
-        ({"apiServiceType": "ClusterIP"}, "inside the cluster"),
+        ({}, "forward its port"),
+        ({"apiServiceType": "LoadBalancer", "apiAllowAnonymous": "true", "apiAllowPlainHttp": "true"}, "Anybody"),
         ({"clientCidrs": OFFICE}, "eco2:clientCidrs"),
-        ({"apiLoadBalancerScheme": "internal"}, "private network"),
     ],
 )
 def test_warning_names_who_can_call_the_api(stack: Stacks, values: dict[str, str], callers: str) -> None:

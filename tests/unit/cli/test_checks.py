@@ -89,7 +89,6 @@ def test_prod_on_single_node_reports_missing_requirements(stack: Stacks) -> None
         "memory": Severity.WARNING,
         "data nodes": Severity.FAILED,
         "high availability": Severity.WARNING,
-        "load balancer": Severity.WARNING,
     }
 
 
@@ -112,7 +111,7 @@ def test_existing_eks_addons_are_not_reinstalled(stack: Stacks) -> None:
         daemonsets=[daemon_set("eks-pod-identity-agent")],
         deployments=[k8s_object("aws-load-balancer-controller", "kube-system")],
     )
-    values = planned_settings(stack("prod"), cluster)
+    values = planned_settings(stack("prod", apiServiceType="LoadBalancer"), cluster)
     assert (values["awsEbsCsi"], values["awsPodIdentityAgent"], values["storageClass"]) == ("false", "false", "gp2")
     assert (values["apiLoadBalancerClass"], values["apiLoadBalancerTargets"]) == ("service.k8s.aws/nlb", "ip")
     assert "apiLoadBalancerScheme" not in values, "an API without an issuer was made public"

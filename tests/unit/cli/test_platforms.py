@@ -6,7 +6,7 @@ import pytest
 
 from eco2._base.subprocesses import ProgramError
 from eco2._cli.findings import Severity
-from eco2._cli.preflight import backups, eks, nodes, platforms, settings, versions
+from eco2._cli.preflight import backups, eks, network, nodes, platforms, settings, versions
 from tests.unit.cli import clusters
 from tests.unit.cli.check_results import Stacks, planned_settings, problem_states, remaining_problems
 from tests.unit.cli.clusters import FakeCluster, daemon_set, k8s_object, node, storage_class
@@ -15,6 +15,8 @@ pytestmark = pytest.mark.usefixtures("aws")
 
 DEPLOYED = clusters.namespace_in_state("default")
 AUTO_CLASS = storage_class("auto", platforms.AUTO_MODE_DRIVER)
+AKS_NODE = node("aks-0")
+AKS_NODE["metadata"]["labels"]["kubernetes.azure.com/cluster"] = "MC_shop"
 POOLS = "nodepools.karpenter.sh"
 ROLE = "arn:aws:iam::111122223333:role/team/backups"
 ON_EKS = {
@@ -75,12 +77,23 @@ def test_auto_mode_storage_class_is_rejected_elsewhere(stack: Stacks) -> None:
             ),
             "enableNetworkPolicy",
         ),
+        (lambda: clusters.eks().without("daemonsets").with_objects(daemonsets=[daemon_set("aws-node")]), "vpc-cni"),
+        (lambda: clusters.bare(AKS_NODE).with_dns(), "az aks update"),
+        (lambda: clusters.kind().with_objects(daemonsets=[daemon_set("kube-flannel-ds")]), "kube-network-policies"),
     ],
 )
-def test_network_policies_that_are_not_enforced_get_a_warning(
+def test_cluster_that_ignores_network_policies_fails_only_for_production(
     stack: Stacks, cluster: Callable[[], FakeCluster], advice: str
 ) -> None:
-    assert advice in remaining_problems(stack(), cluster())["network policies"].text
+    for name, state in (("dev", Severity.WARNING), ("prod", Severity.FAILED)):
+        [finding] = network.check_enforcement(stack(name), cluster())
+        assert (finding.state, advice in finding.text) == (state, True)
+
+
+@pytest.mark.parametrize("agent", ["azure-npm", "calico-node", "cilium", "kube-network-policies"])
+def test_policy_agent_beside_another_network_plugin_is_accepted(stack: Stacks, agent: str) -> None:
+    cluster = clusters.bare(AKS_NODE).with_objects(daemonsets=[daemon_set("kube-flannel-ds"), daemon_set(agent)])
+    assert not list(network.check_enforcement(stack("prod"), cluster))
 
 
 def test_auto_mode_enforces_network_policies_with_its_config_map(stack: Stacks) -> None:
@@ -201,7 +214,11 @@ def test_deployed_stack_keeps_backup_and_target_settings(stack: Stacks) -> None:
     ("values", "subject", "message"),
     [
         ({"awsBackups": "true", "awsEbsCsi": "false", "awsPodIdentityAgent": "false"}, "aws", "pod-identity-agent"),
-        ({"apiLoadBalancerClass": "service.k8s.aws/nlb"}, "load balancer", "Load Balancer Controller"),
+        (
+            {"apiServiceType": "LoadBalancer", "apiLoadBalancerClass": "service.k8s.aws/nlb"},
+            "load balancer",
+            "Load Balancer Controller",
+        ),
     ],
 )
 def test_missing_add_on_of_eks_fails(stack: Stacks, values: dict[str, str], subject: str, message: str) -> None:

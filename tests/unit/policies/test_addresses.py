@@ -1,11 +1,10 @@
-"""Tests that the policies and the program both evaluate address ranges by their union."""
+"""Tests that the policies evaluate address ranges by their union."""
 
 import random
 from ipaddress import ip_network
 
 import pytest
 
-from infra.config.network import _is_open_to_internet
 from policies.addresses import covers_internet
 
 OFFICE = "203.0.113.0/24"
@@ -22,4 +21,4 @@ def test_cidrs_are_judged_by_their_union(whole: str, is_anybody: bool) -> None:
         for _ in range(cuts):
             parts += parts.pop(rng.randrange(len(parts))).subnets()
         ranges = (OFFICE, *map(str, parts * rng.randint(1, 40)))
-        assert covers_internet(ranges) == _is_open_to_internet(ranges) == is_anybody, ranges
+        assert covers_internet(ranges) == is_anybody, ranges

@@ -8,11 +8,21 @@ from infra.config import settings
 from infra.library.checks import SettingsError
 from tests.slow import variants
 from tests.unit.conftest import Recording, record, run_stack, stack_config
-from tests.unit.infra.services.test_api_service import ARN, AWS, OFFICE, PRIVATE, aws_annotations, service, warnings
+from tests.unit.infra.services.test_api_service import (
+    ARN,
+    AWS,
+    OFFICE,
+    OPEN,
+    PRIVATE,
+    aws_annotations,
+    service,
+    warnings,
+)
 from tests.unit.policies.conftest import as_stack, messages, rule, violations_by_rule
 
 ISSUER = {"authIssuer": "https://i.example", "authAudience": "eco2", "authJwksUri": "https://i.example/jwks.json"}
 AS_DOCUMENTED = ISSUER | {
+    "apiServiceType": "LoadBalancer",
     "apiCertificateArn": ARN,
     "apiUrl": "https://api.example.com/",
     "apiLoadBalancerClass": "service.k8s.aws/nlb",
@@ -65,25 +75,23 @@ def test_tls_secret_exposes_only_https() -> None:
 
 def test_tls_secret_passes_policies_once_declared() -> None:
     stack = as_stack(run_stack("prod", **variants.GATEWAY_TLS))
-    assert violations_by_rule(stack, "prod").keys() == {"require-secrets-of-pods"}
+    assert violations_by_rule(stack, "prod").keys() == {"require-secrets-of-pods", "forbid-public-services"}
     assert not messages("require-secrets-of-pods", *stack.resources, given=["scan/gateway-tls"])
 
 
-@pytest.mark.parametrize(("overlay", "is_plain"), [({}, True), (AS_DOCUMENTED, False), (variants.GATEWAY_TLS, False)])
-def test_public_service_without_tls_gets_a_warning_and_an_advisory_finding(
-    overlay: dict[str, str], is_plain: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.mark.parametrize(
+    ("overlay", "is_plain"),
+    [(variants.LOAD_BALANCER_CONTROLLER, True), (AS_DOCUMENTED, False), (variants.GATEWAY_TLS, False)],
+)
+def test_public_service_without_tls_gets_an_advisory_finding(overlay: dict[str, str], is_plain: bool) -> None:
     assert rule("require-tls").level.value == "advisory", "the rule must not block a stack by default"
     assert bool(messages("require-tls", *as_stack(run_stack("prod", **overlay)).resources)) == is_plain
-    assert any("plain HTTP" in warning for warning in warnings(monkeypatch, **overlay)) == is_plain
 
 
 def test_documented_prod_settings_give_no_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
     stack = run_stack("prod", **AS_DOCUMENTED)
-    assert not violations_by_rule(as_stack(stack), "prod") | violations_by_rule(as_stack(stack), "prod", "advisory")
-    assert not messages("require-tokens", *as_stack(stack).resources), (
-        "require-tokens fails without the exemption in prod.json"
-    )
+    violations = violations_by_rule(as_stack(stack), "prod") | violations_by_rule(as_stack(stack), "prod", "advisory")
+    assert violations.keys() == {"forbid-public-services"}, "setup adds only this exemption for such a stack"
     assert not warnings(monkeypatch, **AS_DOCUMENTED)
 
 
@@ -101,8 +109,14 @@ def test_user_limits_apply_only_when_set(prod: Recording) -> None:
     [
         ({"apiCertificateArn": "0a1b2c3d"}, "must be the ARN of a certificate"),
         ({"apiCertificateArn": ARN, "apiServiceType": "ClusterIP"}, "needs apiServiceType LoadBalancer"),
-        ({"apiCertificateArn": ARN, "gatewayNamespace": "ingress"}, "apiCertificateArn is for the stack's own gateway"),
-        ({**variants.GATEWAY_TLS, "gatewayNamespace": "ingress"}, "gatewayTlsSecret is for the stack's own gateway"),
+        (
+            {**OPEN, "apiCertificateArn": ARN, "gatewayNamespace": "ingress"},
+            "apiCertificateArn is for the stack's own gateway",
+        ),
+        (
+            {"gatewayTlsSecret": "gateway-tls", "gatewayNamespace": "ingress"},
+            "gatewayTlsSecret is for the stack's own gateway",
+        ),
         ({"corsOrigins": "https://a.example", "gatewayNamespace": "ingress"}, "corsOrigins is for the stack's own"),
         ({"gatewayTlsSecret": "scan/gateway-tls"}, "must be the name of a Secret in the namespace scan"),
         ({**variants.GATEWAY_TLS, "apiUrl": "http://api.example.com"}, "apiUrl must start with https://"),

@@ -40,11 +40,12 @@ def test_beat_leaves_dead_node_within_seconds(stack: Recording, prod: Recording)
     assert "tolerations" not in prod.one("Deployment", BEAT).spec["template"]["spec"]
 
 
-def test_load_balancer_uses_local_traffic_policy_and_fast_checks(stack: Recording, prod: Recording) -> None:
+def test_load_balancer_uses_local_traffic_policy_and_fast_checks(stack: Recording) -> None:
     service = stack.one("Service", "scan-api", "scan")
     assert service.spec["externalTrafficPolicy"] == "Local"
     assert service.metadata["annotations"]["service.beta.kubernetes.io/aws-load-balancer-healthcheck-interval"] == "5"
-    assert "externalTrafficPolicy" not in prod.one("Service", "scan-api", "scan").spec
+    single = run_stack("prod", **variants.LOAD_BALANCER_CONTROLLER)
+    assert "externalTrafficPolicy" not in single.one("Service", "scan-api", "scan").spec
 
 
 def test_workers_use_headless_model_service(stack: Recording) -> None:

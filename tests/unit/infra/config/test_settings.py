@@ -162,19 +162,6 @@ def load_prod(**overlay: object) -> None:
     record(settings.load, stack_config("prod", **overlay))
 
 
-@pytest.mark.parametrize(
-    ("overlay", "is_open"),
-    [({}, True), ({"apiServiceType": "ClusterIP"}, False), ({"clientCidrs": "10.0.0.0/8"}, False)],
-)
-def test_unauthenticated_public_api_gets_warning(
-    overlay: dict[str, str], is_open: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    warnings: list[str] = []
-    monkeypatch.setattr(pulumi.log, "warn", warnings.append)
-    load_prod(**overlay)
-    assert (settings.OPEN_TO_ANYBODY in warnings) == is_open
-
-
 def test_required_digests_error_lists_all_images() -> None:
     with pytest.raises(SettingsError) as refused:
         load_prod(appImage="app:1", clusterOperatorImage="")

@@ -23,6 +23,8 @@ OFFICE = "203.0.113.0/24"
 PRIVATE = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10"]
 INTERNAL = {"apiLoadBalancerScheme": "internal"}
 WITHOUT_AWS = {"awsClusterName": ""}
+BALANCED = {"apiServiceType": "LoadBalancer"}
+OPEN = BALANCED | {"apiAllowAnonymous": "true", "apiAllowPlainHttp": "true"}
 
 
 def service(stack: Recording) -> RecordedResource:
@@ -30,8 +32,8 @@ def service(stack: Recording) -> RecordedResource:
 
 
 def exposure(*, pods_end_tls: bool = False, **overlay: object) -> Exposure:
-    """Returns the exposure of prod with these settings. This saves the second that recording the whole stack takes."""
-    config = stack_config("prod", **overlay)
+    """Returns the exposure of prod with a load balancer. This saves the second that recording the stack takes."""
+    config = stack_config("prod", **BALANCED | overlay)
     read = []
     record(lambda: read.append(settings.read(Api)), config)
     on_aws = bool(config["eco2:awsClusterName"])
@@ -46,7 +48,7 @@ def aws_annotations(of: Recording | Exposure) -> dict[str, str]:
 def warnings(monkeypatch: pytest.MonkeyPatch, **overlay: object) -> list[str]:
     warnings: list[str] = []
     monkeypatch.setattr(pulumi.log, "warn", warnings.append)
-    record(settings.load, stack_config("prod", **{"highAvailability": True} | overlay))
+    record(settings.load, stack_config("prod", **{"highAvailability": True} | OPEN | overlay))
     return warnings
 
 
@@ -85,13 +87,10 @@ def test_aws_ipv6_ranges_need_dualstack(overlay: dict[str, str], has_ipv6: bool)
         ({"clientCidrs": OFFICE, "apiServiceAnnotations": json.dumps({f"{AWS}security-groups": "sg-1"})}, True),
     ],
 )
-def test_open_access_warning_agrees_with_policy(
-    overlay: dict[str, str], is_open: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_policy_requires_tokens_of_a_load_balancer_with_wide_ranges(overlay: dict[str, str], is_open: bool) -> None:
     exposed = exposure(**overlay)
     balanced = changed(annotated(dict(exposed.annotations)), RANGES, list(exposed.source_ranges))
     assert bool(messages("require-tokens", balanced, SERVER, FOR_ANYBODY)) == is_open
-    assert (settings.OPEN_TO_ANYBODY in warnings(monkeypatch, **overlay)) == is_open
 
 
 @pytest.mark.parametrize(
@@ -115,7 +114,7 @@ def test_settings_and_policy_agree_on_internal_load_balancers(
 ) -> None:
     on_aws = "awsClusterName" not in overlay
     read = []
-    config = stack_config("prod", **overlay, apiServiceAnnotations=json.dumps(annotations))
+    config = stack_config("prod", **BALANCED, **overlay, apiServiceAnnotations=json.dumps(annotations))
     record(lambda: read.append(settings.read(Api)), config)
     assert _has_internal_load_balancer(read[0], on_aws=on_aws) == is_internal
 
@@ -145,16 +144,10 @@ def test_only_external_gateway_may_call_api() -> None:
     assert {row.client for row in rows if row.server == API} == {Namespace("ingress"), PROMETHEUS}
 
 
-def test_load_balancer_with_external_gateway_gets_warning(monkeypatch: pytest.MonkeyPatch) -> None:
-    [warning] = warnings(monkeypatch, gatewayNamespace="ingress", clientCidrs=OFFICE)
-    assert "is unusable" in warning
-    assert not warnings(monkeypatch, gatewayNamespace="ingress", apiServiceType="ClusterIP")
-
-
-def test_default_annotations_do_not_replace_load_balancer(prod: Recording) -> None:
-    assert service(prod).spec.keys() == {"type", "selector", "ports"}
-    assert service(prod).spec["ports"] == [{"name": "http", "port": 80, "targetPort": "http"}]
-    assert aws_annotations(prod) == {
+def test_default_annotations_do_not_replace_load_balancer() -> None:
+    exposed = exposure()
+    assert exposed == Exposure(port=80, target=gateway.HTTP, type="LoadBalancer", annotations=exposed.annotations)
+    assert aws_annotations(exposed) == {
         "cross-zone-load-balancing-enabled": "true",
         "connection-draining-enabled": "true",
         "connection-draining-timeout": "120",

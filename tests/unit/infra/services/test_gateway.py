@@ -82,10 +82,10 @@ def test_gateway_drains_within_grace_period(each_stack: Recording) -> None:
     )
 
 
-def test_without_an_issuer_clients_reach_the_api_while_its_gateway_starts() -> None:
-    clients = Addresses(("0.0.0.0/0",))
-    rows = set(flow_table())
-    assert {Flow(clients, GATEWAY, (8080,)), Flow(clients, API, (8000,)), Flow(GATEWAY, API, (8000,))} <= rows
+def test_without_an_issuer_named_clients_reach_only_the_gateway() -> None:
+    rows = set(flow_table(client_cidrs="203.0.113.0/24"))
+    assert {row.client for row in rows if row.server == GATEWAY} == {Addresses(("203.0.113.0/24",)), PROMETHEUS}
+    assert {row.client for row in rows if row.server == API} == {GATEWAY, PROMETHEUS}
     assert not [row for row in rows if row.client == GATEWAY and row.server == AUTHZ], (
         "the gateway may reach authz without needing it"
     )

@@ -11,12 +11,23 @@ from infra.config.keys import Key
 from infra.config.network import Network, cidrs
 from infra.config.services import Model, Tracing
 from infra.library.checks import SettingsError
-from infra.library.kubernetes.flows import DNS, INTERNET, KUBE_DNS, Addresses, DnsServers, Flow, Namespace, Pods
+from infra.library.kubernetes.flows import (
+    DNS,
+    EVERY_NAMESPACE,
+    INTERNET,
+    KUBE_DNS,
+    Addresses,
+    DnsServers,
+    Flow,
+    Namespace,
+    Pods,
+)
 from infra.library.rabbitmq.flows import TOPOLOGY_OPERATOR
 from infra.services import namespaces
 from infra.services.flows import (
     BROKERS,
     CHARACTER,
+    GATEWAY,
     POSTGRES,
     PROMETHEUS,
     REDIS,
@@ -28,7 +39,7 @@ from infra.services.flows import (
     flows,
 )
 from infra.services.network import policed
-from tests.unit.conftest import RecordedResource, Recording, read_config, run_stack
+from tests.unit.conftest import RecordedResource, Recording, read_config
 
 Policy = dict[str, Any]
 
@@ -395,7 +406,6 @@ def test_cidrs_are_comma_separated() -> None:
     assert cidrs("clientCidrs", "10.0.0.0/8, 192.0.2.1/32") == ("10.0.0.0/8", "192.0.2.1/32")
 
 
-def test_open_gateway_admits_pods_by_selector_for_cilium() -> None:
-    assert ({"namespaceSelector": {}}, (8080,)) in peers_and_ports(
-        policies(run_stack("dev"), "scan")["gateway"], "Ingress"
-    )
+@pytest.mark.parametrize(("issuer", "ranges"), [("https://issuer.example", ""), ("", "0.0.0.0/0")])
+def test_open_gateway_admits_pods_by_selector_for_cilium(issuer: str, ranges: str) -> None:
+    assert Flow(EVERY_NAMESPACE, GATEWAY, (8080,)) in flow_table(issuer=issuer, client_cidrs=ranges)

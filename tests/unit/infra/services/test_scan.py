@@ -79,6 +79,6 @@ def test_worker_is_ready_when_it_consumes(each_stack: Recording) -> None:
 
 
 def test_outputs_can_be_pasted_into_a_shell(dev: Recording) -> None:
-    assert dev.outputs["api_url"] == "http://scan-api.scan.svc"
+    assert dev.outputs["api_url"] == "http://localhost:8080"
     assert dev.outputs["api_url"] in dev.outputs["curl_examples"]
     assert "eco2-rabbitmq-default-user" in dev.outputs["management_password_command"]
