@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from app import topology
 from app.celery import app
+from app.photos.pool import DecoderPool
 from app.runtime.caching import cache
 from app.settings import (
     BrokerSettings,
@@ -37,6 +38,8 @@ if TYPE_CHECKING:
     from app.webhooks.sending import Sender
 
 _REDIS_CONNECTIONS = 64
+PHOTO_WAIT_SECONDS = 15
+"""How long a scan waits for a download slot or a decoder in the worker, and then again in the broker."""
 
 _Settings = TypeVar("_Settings", bound=BrokerSettings)
 
@@ -63,6 +66,11 @@ def models() -> Models:
     )
     atexit.register(client.close)
     return Models(client, settings.model_vision, settings.model_answer, settings.image_url_downloader)
+
+
+@cache
+def photo_decoders() -> DecoderPool:
+    return DecoderPool(PHOTO_WAIT_SECONDS)
 
 
 @cache

@@ -7,6 +7,7 @@ from fastapi import FastAPI
 
 from app.api._url_limits import UrlLimitProtocol
 from app.api.app import create_app
+from app.photos.health import DecodingHealth
 from app.runtime.health import LoopHealth, serve
 from app.runtime.loop import Loop
 from app.runtime.startup import configure_process
@@ -61,11 +62,12 @@ def main() -> None:
     """Serves until SIGTERM, then finishes the running requests."""
     settings = ApiSettings()
     configure_process("scan-api", settings)
-    config = create_server_config(create_app(settings), settings.port)
+    app = create_app(settings)
+    config = create_server_config(app, settings.port)
     health = LoopHealth()
     # Probes have their own port. Behind thousands of requests they would time out, and kubelet would kill the busiest
     # process.
-    serve(health, settings.health_port)
+    serve(DecodingHealth(health, app.state.uploads.decoders), settings.health_port)
     Server(config, health).run()
 
 

@@ -59,6 +59,7 @@ def create_app(settings: ApiSettings) -> FastAPI:
         # A redirect would echo the untrusted Host header.
         redirect_slashes=False,
     )
+    app.state.uploads = Uploads(accepts_urls=settings.image_url_downloader is not ImageDownloader.NONE)
     app.state.polls = progress.poll_limiter()
     app.state.searches = _items.create_search_limiter()
     app.state.features = page.list_enabled_features(settings)
@@ -86,7 +87,7 @@ def _make_lifespan(settings: ApiSettings) -> Callable[[FastAPI], Any]:
         )
         services = Services(
             scans=scans,
-            uploads=Uploads(accepts_urls=settings.image_url_downloader is not ImageDownloader.NONE),
+            uploads=app.state.uploads,
             hub=Hub(waiting, streams_max=settings.streams_max),
             memory=MemoryWatch(scans, share=settings.redis_memory_share),
             users=UsersClient(settings.character_host, settings.character_port),

@@ -17,14 +17,14 @@ from pydantic import BaseModel, ConfigDict, Field, TypeAdapter, ValidationError
 
 from app.api._form import CALLBACK, LANGUAGE, TEXT, invalid_form_error, read_form
 from app.api._language import FIELD_DESCRIPTION, LanguageField
-from app.api.problems import Problem, overloaded_error
+from app.api.problems import RETRY_SECONDS, Problem, overloaded_error
 from app.api.shedding import WAIT_SECONDS, ConcurrencyLimiter
 from app.domain.languages import DEFAULT_LANGUAGE, LANGUAGES, Language
 from app.gateway.public import BODY_BYTES
 from app.gateway.replies import PHOTO_TOO_LARGE
 from app.network.addresses import AddressRefused, check_url
 from app.photos.pool import DecoderPool, DecodersBusy
-from app.photos.refusals import PHOTO_FORMATS
+from app.photos.refusals import PHOTO_FORMATS, DecoderUnavailable
 from app.state.scans import NewScan
 
 _LANGUAGE_FIELD: TypeAdapter[Language | None] = TypeAdapter(LanguageField)
@@ -88,18 +88,23 @@ class Uploads:
 
     def __init__(self, *, accepts_urls: bool = True) -> None:
         self._accepts_urls = accepts_urls
-        self._decoders = DecoderPool(WAIT_SECONDS)
+        self.decoders = DecoderPool(WAIT_SECONDS)
         # Each photo has a thread, so that only the pool decides how long it waits.
         self._threads = ThreadPoolExecutor(_PHOTOS_MAX, thread_name_prefix="photo")
         self._limiter = ConcurrencyLimiter(_PHOTOS_MAX, _too_many_uploads_error)
 
     def start(self) -> None:
         """Starts the decoders, so that the first photos do not wait for them."""
-        self._decoders.start()
+        self.decoders.start()
 
     def close(self) -> None:
         self._threads.shutdown(wait=False)
-        self._decoders.close()
+        self.decoders.close()
+
+    async def check(self) -> None:
+        """Raises ``Problem`` if the decoder cannot start."""
+        if fault := await asyncio.to_thread(self.decoders.check):
+            raise _decoder_unavailable_error(fault)
 
     async def read(self, request: Request, user: str, language: Language = DEFAULT_LANGUAGE) -> NewScan:
         """Returns the requested scan with its photo prepared. Raises ``Problem`` or ``RequestValidationError``.
@@ -114,7 +119,7 @@ class Uploads:
                     raise Problem(HTTPStatus.UNPROCESSABLE_ENTITY, "image-url-refused", detail)
                 return await _read_json(request, user, language)
             case "multipart/form-data":
-                if self._decoders.backlog_seconds() > _BACKLOG_THRESHOLD_SECONDS:
+                if self.decoders.backlog_seconds() > _BACKLOG_THRESHOLD_SECONDS:
                     raise _too_many_uploads_error()
                 # A request that waits here has not read its body yet.
                 async with self._limiter.acquire() as waited_seconds:
@@ -155,9 +160,11 @@ class Uploads:
 
     def _hash_and_prepare_photo(self, photo: SpooledTemporaryFile[bytes], user: str, since: float) -> tuple[Any, bytes]:
         try:
-            jpeg = self._decoders.prepare(photo, user, since)
+            jpeg = self.decoders.prepare(photo, user, since)
         except DecodersBusy:
             raise _too_many_uploads_error() from None
+        except DecoderUnavailable as error:
+            raise _decoder_unavailable_error(str(error)) from None
         photo.seek(0)
         return hashlib.file_digest(photo, "sha256"), jpeg
 
@@ -171,6 +178,11 @@ def _parse_form_language(text: str | None) -> Language | None:
 
 def _too_many_uploads_error() -> Problem:
     return overloaded_error("Too many photos are being uploaded. Try again in a moment.", "photos-waiting")
+
+
+def _decoder_unavailable_error(fault: str) -> Problem:
+    detail = f"Photos cannot be decoded right now: {fault}. Try again in a moment."
+    return Problem(HTTPStatus.SERVICE_UNAVAILABLE, "decoder-unavailable", detail, retry_after_seconds=RETRY_SECONDS)
 
 
 async def _read_limited_body(request: Request, limit_bytes: int, above: str) -> AsyncIterator[bytes]:

@@ -16,6 +16,7 @@ from app.builtin_model._cores import count_allowed_cores
 from app.builtin_model.admission import Admission
 from app.builtin_model.recognition import Recogniser
 from app.builtin_model.server import create_app
+from app.photos.health import DecodingHealth
 from app.runtime.health import LoopHealth, serve
 from app.runtime.logs import configure_logging
 from app.settings import Port, ProcessSettings
@@ -53,18 +54,19 @@ def main() -> None:
     except weights.WeightsMissing as error:
         sys.exit(f"error: {error}")
     gc.collect()  # Resumes the garbage collection that app/__init__.py postpones.
-    asyncio.run(_serve_model(create_app(Admission(recogniser, settings.model_threads)), listener, settings))
+    asyncio.run(_serve_model(recogniser, listener, settings))
 
 
-async def _serve_model(app: web.Application, listener: socket.socket, settings: Settings) -> None:
+async def _serve_model(recogniser: Recogniser, listener: socket.socket, settings: Settings) -> None:
     """Serves until SIGTERM, then finishes the calls in progress."""
     ending = asyncio.Event()
     health = LoopHealth()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, ending.set)
+    app = create_app(Admission(recogniser, settings.model_threads))
     runner = web.AppRunner(app, access_log=None, shutdown_timeout=_SHUTDOWN_SECONDS)
     await runner.setup()
     await web.SockSite(runner, listener, backlog=_BACKLOG).start()
-    serve(health, settings.metrics_port)
+    serve(DecodingHealth(health, recogniser.decoders), settings.metrics_port)
     logger.info("%s is ready", weights.REPOSITORY)
     while not ending.is_set():
         health.beat()

@@ -56,12 +56,12 @@ class Recogniser:
     def __init__(self, weights: Path, cores: int = 1) -> None:
         load_prompt_vectors()  # Fail at startup if they are outdated, instead of on each scan.
         self._encode = ImageEncoder(weights, cores=cores)
-        self._decoders = DecoderPool()
+        self.decoders = DecoderPool()
 
     def __call__(self, photo: bytes) -> Recognition:
-        """Raises the API's ``Problem`` for a file that the API would refuse."""
+        """Raises the API's ``Problem`` for a file that the API would refuse, or ``DecoderUnavailable``."""
         with _SECONDS.time():
-            jpeg = self._decoders.prepare(BytesIO(photo))
+            jpeg = self.decoders.prepare(BytesIO(photo))
             return classify_vector(self._encode(Image.open(BytesIO(jpeg), formats=["JPEG"])))
 
 

@@ -17,6 +17,7 @@ from app.builtin_model.admission import Admission, Busy
 from app.builtin_model.weights import REPOSITORY
 from app.domain.problem import Problem
 from app.photos.download import DownloadFailed
+from app.photos.refusals import DecoderUnavailable
 
 _REQUEST_BYTES = 4 * 1024 * 1024
 """A photo that the API has shrunk needs less than half of this limit in base64."""
@@ -24,7 +25,7 @@ _FORMS = "This model supports only scan-worker's response formats waste_classifi
 
 _OPEN = Gauge("builtin_model_photos_open", "Photos that are waiting or being processed.")
 _PHOTOS = Counter("builtin_model_photos", "Calls with a photo, by outcome.", ["outcome"])
-for _outcome in ("recognised", "unsure", "no_waste", "refused", "busy"):
+for _outcome in ("recognised", "unsure", "no_waste", "refused", "busy", "failed"):
     _PHOTOS.labels(_outcome)
 
 logger = logging.getLogger(__name__)
@@ -72,6 +73,8 @@ async def _classify_request(admission: Admission, picture: bytes | str) -> tuple
         response = _build_error_response(HTTPStatus.TOO_MANY_REQUESTS, "rate_limit_exceeded", str(busy))
         response.headers["Retry-After"] = str(busy.retry_after_seconds)
         return "busy", response
+    except DecoderUnavailable as error:
+        return "failed", _build_error_response(HTTPStatus.SERVICE_UNAVAILABLE, "server_error", str(error))
     except DownloadFailed as failure:
         logger.info("download failed: %s", failure)
         status = HTTPStatus.BAD_GATEWAY if failure.may_pass else HTTPStatus.BAD_REQUEST

@@ -7,6 +7,7 @@ import resource
 import signal
 import sys
 from contextlib import suppress
+from functools import partial
 from io import BytesIO
 
 from app.domain.problem import Problem
@@ -15,23 +16,20 @@ from app.photos.pictures import prepare_photo
 
 _NICENESS = 10
 """Under overload, this lets the parent still answer probes."""
-_DEADLOCK_SECONDS = 120
-"""This ends a codec that hangs without using CPU time."""
 
 
-def main(memory_bytes: int, cpu_seconds: float, pixel_share: float, lifeline: int) -> None:
+def main(memory_bytes: int, cpu_seconds: float, pixel_share: float, slow_codec_seconds: float, lifeline: int) -> None:
     _end_with_parent(lifeline)
     _limit_process(memory_bytes)
-    replies = open(os.dup(sys.stdout.fileno()), "wb")  # noqa: SIM115
+    write = partial(os.write, os.dup(sys.stdout.fileno()))
     _discard_output()
+    write_message(write, BytesIO())
     with suppress(EOFError):
         while True:
-            photo = read_message(sys.stdin.buffer)
-            write_message(replies, BytesIO())
+            photo = read_message(sys.stdin.buffer.read)
+            write_message(write, BytesIO())
             signal.setitimer(signal.ITIMER_PROF, cpu_seconds)
-            signal.alarm(_DEADLOCK_SECONDS)
-            write_message(replies, BytesIO(_prepare_reply(photo, pixel_share)))
-            signal.alarm(0)
+            write_message(write, BytesIO(_prepare_reply(photo, pixel_share, slow_codec_seconds)))
             del photo
 
 
@@ -56,9 +54,14 @@ def _discard_output() -> None:
             os.dup2(nowhere.fileno(), stream.fileno())
 
 
-def _prepare_reply(photo: bytes, pixel_share: float) -> bytes:
+def _extend_cpu_limit(seconds: float) -> None:
+    remaining, _ = signal.getitimer(signal.ITIMER_PROF)
+    signal.setitimer(signal.ITIMER_PROF, remaining + seconds)
+
+
+def _prepare_reply(photo: bytes, pixel_share: float, slow_codec_seconds: float) -> bytes:
     try:
-        return prepare_photo(BytesIO(photo), pixel_share)
+        return prepare_photo(BytesIO(photo), pixel_share, partial(_extend_cpu_limit, slow_codec_seconds))
     except Problem as problem:
         return json.dumps([problem.status, problem.name, problem.detail, problem.cause]).encode()
     except MemoryError:
@@ -66,4 +69,4 @@ def _prepare_reply(photo: bytes, pixel_share: float) -> bytes:
 
 
 if __name__ == "__main__":
-    main(int(sys.argv[1]), float(sys.argv[2]), float(sys.argv[3]), int(sys.argv[4]))
+    main(int(sys.argv[1]), float(sys.argv[2]), float(sys.argv[3]), float(sys.argv[4]), int(sys.argv[5]))

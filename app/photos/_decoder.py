@@ -1,35 +1,28 @@
-"""Starts a decoder process, gives it photos, and replaces it when one of them ends it."""
+"""Gives photos to a decoder process, and replaces that process so that no file affects a later photo.
 
-import fcntl
+A process is reused, because a new one costs the CPU time of several photos. It is replaced when a codec has failed in
+it, or when its memory has grown. A failure that earlier files might have caused is checked in a new process.
+"""
+
 import json
 import logging
-import os
 import signal
-import subprocess
-import sys
+import threading
 from contextlib import suppress
 from dataclasses import astuple, dataclass
 from http import HTTPStatus
-from pathlib import Path
-from typing import IO, cast
+from typing import IO
 
 from app.domain.problem import Problem
-from app.photos._pipes import OUT_OF_MEMORY, read_message, write_message
+from app.photos._pipes import OUT_OF_MEMORY
 from app.photos.jpeg import JPEG
-from app.photos.refusals import DAMAGED, too_many_pixels_error, unusable_image_error
+from app.photos.process import DecoderProcess
+from app.photos.refusals import DAMAGED, DecoderUnavailable, too_many_pixels_error, unusable_image_error
 
-_INHERITED_VARIABLES = ("LD_LIBRARY_PATH", "PYTHONDONTWRITEBYTECODE")
-"""All other variables are withheld, because they may hold secrets."""
-_ALLOCATOR = {
-    "PILLOW_BLOCKS_MAX": "2",
-    "MALLOC_MMAP_THRESHOLD_": "8000000",
-    "MALLOC_TRIM_THRESHOLD_": "24000000",
-    "MALLOC_ARENA_MAX": "1",
-    "GLIBC_TUNABLES": "glibc.pthread.stack_cache_size=0",
-}
-"""A child keeps an ordinary photo's memory for the next one, which saves a quarter of the CPU time, and no more."""
-_PIPE_BYTES = 1024 * 1024
-"""Most photos fit into a pipe of this size, so the two processes need not take turns."""
+_GROWTH_BYTES_MAX = 100_000_000
+"""This is more than the allocators keep for the next photo."""
+_CRASHES = {-signal.SIGSEGV, -signal.SIGBUS, -signal.SIGABRT, -signal.SIGFPE, -signal.SIGILL}
+"""The exit codes that a file can cause in a codec. Other signals come from outside."""
 
 logger = logging.getLogger(__name__)
 
@@ -42,103 +35,141 @@ class Limits:
     """The limit for each photo."""
     pixel_share: float = 1
     """A photo above this share of its format's pixel limit is declined at once, because it would probably not fit."""
+    slow_codec_seconds: float = 0
+    """The CPU time that a HEIC or AVIF gets in addition, once its header has been accepted."""
 
 
-class DecoderEnded(Problem):
-    """The photo has exceeded a limit, or the process has crashed."""
+@dataclass(eq=False)
+class DecodingFailed(Problem):
+    """The photo has exceeded a limit, or a codec has failed on it. Most codecs report a lack of memory as damage."""
+
+    is_certain: bool = True
+    """False if something other than the photo may be the cause."""
 
 
 class Decoder:
-    """One child process at a time. Only one thread at a time may call ``prepare``."""
+    """One child process at a time. It is thread-safe."""
 
     def __init__(self, limits: Limits) -> None:
         self._limits = limits
-        self._child: _Child | None = None
+        self._lock = threading.Lock()
+        self._child: DecoderProcess | None = None
         self._is_closed = False
+        self._fault = "the decoder process has not started yet"
 
     def start(self) -> None:
-        """Starts the process in advance. Otherwise, the first photo starts it."""
-        if not self._is_closed:
-            self._child = _Child(self._limits)
+        """Starts the process in advance. Otherwise, the first photo or check starts it."""
+        with self._lock:
+            self._start_child()
 
     def close(self) -> None:
         self._is_closed = True
-        if self._child:
-            self._child.stop()
+        if child := self._child:
+            child.kill()
+        with self._lock:
+            self._stop_child()
+
+    def check(self) -> str:
+        """Starts a process unless one is ready. Returns why that has failed, or an empty string."""
+        if self._lock.acquire(blocking=False):
+            try:
+                with suppress(DecoderUnavailable):
+                    self._ensure_child()
+            finally:
+                self._lock.release()
+        return self._fault
 
     def prepare(self, photo: IO[bytes]) -> bytes:
-        """Returns the result of ``prepare_photo``. Raises ``Problem``."""
-        child = self._send_photo(photo)
+        """Returns the result of ``prepare_photo``. Raises ``Problem`` or ``DecoderUnavailable``."""
         try:
-            reply = read_message(child.replies)
+            return self.prepare_once(photo)
+        except DecodingFailed as failure:
+            if failure.is_certain:
+                raise
+        return self.prepare_once(photo)
+
+    def prepare_once(self, photo: IO[bytes]) -> bytes:
+        """Like ``prepare``, but does not check an uncertain failure in a new process."""
+        with self._lock:
+            child = self._send_photo(photo)
+            try:
+                return self._receive_jpeg(child)
+            except (DecodingFailed, DecoderUnavailable):
+                self._stop_child()
+                raise
+            finally:
+                if self._child and (grown_bytes := self._child.grown_bytes) > _GROWTH_BYTES_MAX:
+                    logger.warning("replacing a decoder process that has grown by %d bytes", grown_bytes)
+                    self._stop_child()
+                self._start_child()
+
+    def _send_photo(self, photo: IO[bytes]) -> DecoderProcess:
+        """Returns a child that has accepted the photo. One that has failed while it was idle costs no photo."""
+        for _ in range(2):
+            child = self._ensure_child()
+            if child.accepts(photo):
+                return child
+            self._stop_child()
+        raise DecoderUnavailable("the decoder process does not accept photos")
+
+    def _receive_jpeg(self, child: DecoderProcess) -> bytes:
+        is_first = child.photos == 1
+        try:
+            reply = child.read_reply()
         except EOFError:
-            problem = self._explain_exit(child.stop())
-            logger.warning("replacing a decoder process: %s", problem.detail)
-            self.start()
-            raise DecoderEnded(**vars(problem)) from None
+            code = child.close()
+            logger.warning("a decoder process has ended during a photo (%s)", _describe_exit(code))
+            raise self._explain_exit(code, is_first) from None
         if reply.startswith(JPEG):
             return reply
         status, name, detail, cause = json.loads(reply)
+        if cause == DAMAGED:
+            raise DecodingFailed(HTTPStatus(status), name, detail, cause, is_certain=is_first)
         raise Problem(HTTPStatus(status), name, detail, cause)
 
-    def _send_photo(self, photo: IO[bytes]) -> "_Child":
-        """Returns a child that has accepted the photo. One that has died while it was idle costs no photo."""
-        if self._child:
-            if self._child.accepts(photo):
-                return self._child
-            self._child.stop()
-        self.start()
-        if self._child and self._child.accepts(photo):
-            return self._child
-        raise RuntimeError("the decoder process did not start; its error is above")
-
-    def _explain_exit(self, code: int) -> Problem:
+    def _explain_exit(self, code: int, is_first: bool) -> Exception:
         if code == OUT_OF_MEMORY:
             megabytes = self._limits.memory_bytes // 1_000_000
-            return too_many_pixels_error(f"Decoding the photo needs more than {megabytes} MB of memory")
+            problem = too_many_pixels_error(f"Decoding the photo needs more than {megabytes} MB of memory")
+            return DecodingFailed(**vars(problem), is_certain=is_first)
         if code == -signal.SIGPROF:
-            return too_many_pixels_error(f"Decoding the photo takes more than {self._limits.cpu_seconds} s of CPU time")
-        reason = signal.strsignal(-code) if code < 0 else f"exit code {code}"
-        return unusable_image_error(DAMAGED, f"The decoder crashed on this photo ({reason}). The file may be damaged.")
+            seconds = self._limits.cpu_seconds
+            problem = too_many_pixels_error(f"Decoding the photo takes more than {seconds} s of CPU time")
+            return DecodingFailed(**vars(problem))
+        if code in _CRASHES:
+            detail = f"The decoder crashed on this photo ({_describe_exit(code)}). The file may be damaged."
+            return DecodingFailed(**vars(unusable_image_error(DAMAGED, detail)), is_certain=False)
+        return DecoderUnavailable(f"the decoder process was interrupted ({_describe_exit(code)})")
+
+    def _ensure_child(self) -> DecoderProcess:
+        if not (self._child and self._child.is_ready()):
+            self._stop_child()
+            self._start_child()
+            if not self._child:
+                raise DecoderUnavailable(self._fault)
+            if not self._child.is_ready():
+                self._fault = f"the decoder process did not start ({_describe_exit(self._child.close())})"
+                self._child = None
+                logger.error("%s; its error, if any, is above", self._fault)
+                raise DecoderUnavailable(self._fault)
+        self._fault = ""
+        return self._child
+
+    def _start_child(self) -> None:
+        if self._is_closed:
+            self._fault = "the decoder has been shut down"
+        elif not self._child:
+            try:
+                self._child = DecoderProcess(astuple(self._limits))
+            except OSError as error:
+                self._fault = f"the decoder process did not start ({error})"
+                logger.error("%s", self._fault)
+
+    def _stop_child(self) -> None:
+        if self._child:
+            self._child.close()
+            self._child = None
 
 
-class _Child:
-    def __init__(self, limits: Limits) -> None:
-        lifeline, held_end = os.pipe()
-        self._lifeline = open(held_end, "wb")  # noqa: SIM115
-        arguments = map(str, (*astuple(limits), lifeline))
-        try:
-            self._process = subprocess.Popen(
-                [sys.executable, "-m", "app.photos._child", *arguments],
-                stdin=subprocess.PIPE,
-                stdout=subprocess.PIPE,
-                pass_fds=[lifeline],
-                cwd=Path(__file__).parents[2],
-                env=_ALLOCATOR | {name: os.environ[name] for name in _INHERITED_VARIABLES if name in os.environ},
-                # A signal for the parent's process group must not interrupt the photos that the parent still finishes.
-                process_group=0,
-            )
-        finally:
-            os.close(lifeline)
-        self._photos = cast(IO[bytes], self._process.stdin)
-        self.replies = cast(IO[bytes], self._process.stdout)
-        if sys.platform == "linux":
-            with suppress(PermissionError):  # The user's quota for pipes is used up.
-                for pipe in (self._photos, self.replies):
-                    fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, _PIPE_BYTES)
-
-    def accepts(self, photo: IO[bytes]) -> bool:
-        try:
-            write_message(self._photos, photo)
-            read_message(self.replies)
-        except (BrokenPipeError, EOFError):
-            return False
-        return True
-
-    def stop(self) -> int:
-        """Kills the process unless it has ended, and returns its exit code."""
-        self._process.kill()
-        for pipe in (self._photos, self.replies, self._lifeline):
-            with suppress(BrokenPipeError):
-                pipe.close()
-        return self._process.wait()
+def _describe_exit(code: int) -> str | None:
+    return signal.strsignal(-code) if code < 0 else f"exit code {code}"

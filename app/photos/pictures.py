@@ -6,6 +6,7 @@ Nothing here limits the memory or the time that a photo takes. Prepare a user's 
 import math
 import random
 import re
+from collections.abc import Callable
 from contextlib import suppress
 from io import BytesIO
 from typing import BinaryIO, cast
@@ -14,6 +15,7 @@ import pillow_heif
 from PIL import AvifImagePlugin, ExifTags, Image, ImageOps, TiffImagePlugin, WebPImagePlugin  # noqa: F401
 
 from app.domain.problem import Problem
+from app.photos import heif
 from app.photos.jpeg import JPEG, JPEG_END, truncate_after_last_scan
 from app.photos.metadata import PNG, split_metadata
 from app.photos.refusals import DAMAGED, LARGE, too_many_pixels_error, unsupported_format_error, unusable_image_error
@@ -35,9 +37,11 @@ _FORMATS = ("JPEG", "PNG", "WEBP", "AVIF", "HEIF", "GIF", "TIFF", "BMP")
 """Formats are tried in this order, because the AVIF decoder rejects HEIF files but not the other way round."""
 # Pillow's own reader takes minutes for millions of tiles, which fit into a small file.
 TiffImagePlugin.READ_LIBTIFF = True
+_SLOW_FORMATS = ("HEIF", "AVIF")
+"""Their video codecs need several times the CPU time of the others for an ordinary photo."""
 _JPEG_QUALITY = 85
 
-_PIXELS_MAX = {"HEIF": 50_000_000, "AVIF": 37_500_000, "WEBP": 26_500_000}
+_PIXELS_MAX = {"HEIF": 50_500_000, "AVIF": 37_500_000, "WEBP": 26_500_000}
 _DEFAULT_PIXELS_MAX = 45_000_000
 _JPEG_SAMPLES_MAX = 225_000_000
 """A JPEG has one sample for each pixel and colour component."""
@@ -49,37 +53,35 @@ _MORE_PIXELS = _NOISE + b"".join(bytes((0xFF, restart)) + _NOISE for restart in 
 """Filler that a decoder reads as pixels if the file is truncated, even if it is waiting for a restart marker."""
 
 
-def prepare_photo(file: BinaryIO, pixel_share: float = 1) -> bytes:
+def prepare_photo(file: BinaryIO, pixel_share: float = 1, on_slow_codec: Callable[[], None] | None = None) -> bytes:
     """Returns an upright JPEG of at most ``LONGEST_SIDE`` pixels, without metadata.
 
     Raises ``Problem`` or ``MemoryError``. A photo above ``pixel_share`` of its format's pixel limit is ``LARGE``.
+    ``on_slow_codec`` is called between reading the header and decoding the pixels of a slow format.
     """
     upload = file.read()
     if not upload:
         raise unusable_image_error("empty", "The photo is empty: the file has 0 bytes.")
     try:
         photo, exif = split_metadata(upload)
-        picture = _decode_photo(photo, pixel_share)
+        picture = _decode_photo(photo, pixel_share, on_slow_codec)
         return _encode_upright(picture, _read_orientation(upload, exif or picture.info.get("exif", b"")))
     except (Problem, MemoryError):
         raise
     except Image.DecompressionBombError:
-        refusal = too_many_pixels_error("The photo has too many pixels")
+        raise too_many_pixels_error("The photo has too many pixels") from None
     except Exception as error:
         if "memory" in str(error).lower():  # libheif and libavif have no exception for this.
             raise MemoryError from None
         # Decoders of damaged files raise nearly anything: OSError, SyntaxError, ValueError, struct.error, …
         if _has_known_format(upload):
-            refusal = unusable_image_error(DAMAGED, "The photo is damaged or incomplete.")
-        else:
-            refusal = unsupported_format_error()
-    # Raise outside the except block, because the decoder's traceback would keep the decoded pixels in memory.
-    raise refusal
+            raise unusable_image_error(DAMAGED, "The photo is damaged or incomplete.") from None
+        raise unsupported_format_error() from None
 
 
-def _decode_photo(photo: bytes, pixel_share: float) -> Image.Image:
+def _decode_photo(photo: bytes, pixel_share: float, on_slow_codec: Callable[[], None] | None) -> Image.Image:
     try:
-        return _decode_whole(photo, pixel_share)
+        return _decode_whole(photo, pixel_share, on_slow_codec)
     except OSError:
         if not photo.startswith(JPEG):
             raise
@@ -92,7 +94,7 @@ def _decode_photo(photo: bytes, pixel_share: float) -> Image.Image:
         return picture
 
 
-def _decode_whole(photo: bytes, pixel_share: float = 1) -> Image.Image:
+def _decode_whole(photo: bytes, pixel_share: float = 1, on_slow_codec: Callable[[], None] | None = None) -> Image.Image:
     with Image.open(BytesIO(photo), formats=_FORMATS) as picture:
         pixels = picture.width * picture.height
         limit = _get_pixel_limit(picture)
@@ -101,6 +103,10 @@ def _decode_whole(photo: bytes, pixel_share: float = 1) -> Image.Image:
         # A JPEG is decoded at a reduced scale, so its pixels say little about its cost.
         if pixels > limit * pixel_share and picture.format != "JPEG":
             raise unusable_image_error(LARGE, "The photo is too large for this decoder.")
+        if picture.format == "HEIF" and heif.is_truncated(photo):
+            raise EOFError
+        if on_slow_codec and picture.format in _SLOW_FORMATS:
+            on_slow_codec()
         return _shrink_picture(picture)
 
 

@@ -13,11 +13,11 @@ from dataclasses import dataclass, field
 from typing import IO
 
 from app.domain.problem import Problem
-from app.photos._decoder import Decoder, DecoderEnded, Limits
-from app.photos.refusals import DAMAGED, LARGE
+from app.photos._decoder import Decoder, DecodingFailed, Limits
+from app.photos.refusals import LARGE, DecoderUnavailable
 
 MAIN_LIMITS = Limits(memory_bytes=600_000_000, cpu_seconds=6.5)
-SPARE_LIMITS = Limits(memory_bytes=190_000_000, cpu_seconds=1.2, pixel_share=0.35)
+SPARE_LIMITS = Limits(memory_bytes=190_000_000, cpu_seconds=1.2, pixel_share=0.35, slow_codec_seconds=5.3)
 """Together, the memory limits leave the API 280 MB of its default 1 GiB."""
 
 
@@ -57,6 +57,10 @@ class DecoderPool:
         self._main.close()
         self._spare.close()
 
+    def check(self) -> str:
+        """Returns why the main decoder cannot start, or an empty string. It may wait for that start."""
+        return self._main.check()
+
     def backlog_seconds(self) -> float:
         """Returns the longest current wait of a photo that either decoder could take."""
         with self._lock:
@@ -64,7 +68,7 @@ class DecoderPool:
             return time.monotonic() - turn.since if turn else 0
 
     def prepare(self, photo: IO[bytes], client: str | None = None, since: float | None = None) -> bytes:
-        """Returns the result of ``prepare_photo``. Raises ``Problem`` or ``DecodersBusy``.
+        """Returns the result of ``prepare_photo``. Raises ``Problem``, ``DecodersBusy`` or ``DecoderUnavailable``.
 
         ``since`` is the value of ``time.monotonic`` from which the wait counts.
         """
@@ -72,11 +76,11 @@ class DecoderPool:
         while True:
             decoder = self._wait_for_decoder(turn)
             try:
-                return decoder.prepare(photo)
-            except Problem as problem:
-                # Most codecs report a lack of memory as damage.
-                is_costly = isinstance(problem, DecoderEnded) or problem.cause == DAMAGED
-                if decoder is self._main or not (is_costly or problem.cause == LARGE):
+                return decoder.prepare(photo) if decoder is self._main else decoder.prepare_once(photo)
+            except (Problem, DecoderUnavailable) as error:
+                is_costly = isinstance(error, DecodingFailed)
+                is_final = isinstance(error, Problem) and not is_costly and error.cause != LARGE
+                if decoder is self._main or is_final:
                     raise
                 turn = self._join_queue(_Turn(turn.client, turn.since, needs_main=True, is_costly=is_costly))
             finally:

@@ -1,4 +1,4 @@
-"""The errors for unusable photos. The processes that report them do not load Pillow."""
+"""The errors of decoding a photo. The processes that report them do not load Pillow."""
 
 from http import HTTPStatus
 
@@ -8,6 +8,10 @@ PHOTO_FORMATS = "JPEG, PNG, WebP, HEIC, AVIF, GIF, TIFF or BMP"
 DAMAGED = "damaged"
 LARGE = "large"
 """The cause with which the spare decoder declines a photo. No client gets it."""
+
+
+class DecoderUnavailable(Exception):
+    """The decoder has failed for a reason other than the photo, so a retry may succeed."""
 
 
 def unsupported_format_error() -> Problem:

@@ -7,30 +7,31 @@ import asyncio
 import threading
 from io import BytesIO
 
+from app import clients
 from app.domain.problem import Problem
 from app.model_client.errors import RETRY, Action, Cause, Decision
 from app.photos.download import DownloadFailed, download_public_url
-from app.photos.pool import DecoderPool, DecodersBusy
+from app.photos.pool import DecodersBusy
+from app.photos.refusals import DecoderUnavailable
 from app.state.record import Reason
 from app.steps.running import StepFailed
 
 _SLOTS = threading.BoundedSemaphore(32)
 """Limits the downloaded pictures in memory, each of which may have 10 MB."""
-_SLOT_SECONDS = 15
-"""How long a scan waits for a slot or a decoder in the worker, and then again in the broker."""
-_DECODERS = DecoderPool(_SLOT_SECONDS)
-_HOLD = Decision(Action.HOLD, Cause.BUSY, _SLOT_SECONDS)
+_HOLD = Decision(Action.HOLD, Cause.BUSY, clients.PHOTO_WAIT_SECONDS)
 
 
 def download_photo(url: str) -> bytes:
     """Returns the picture as a small JPEG without metadata. Raises ``StepFailed``."""
-    if not _SLOTS.acquire(timeout=_SLOT_SECONDS):
+    if not _SLOTS.acquire(timeout=clients.PHOTO_WAIT_SECONDS):
         raise StepFailed(Reason.MODEL_UNAVAILABLE, "too many pictures are being downloaded", _HOLD)
     try:
         content = asyncio.run(download_public_url(url))
-        return _DECODERS.prepare(BytesIO(content))
+        return clients.photo_decoders().prepare(BytesIO(content))
     except DecodersBusy:
         raise StepFailed(Reason.MODEL_UNAVAILABLE, "too many pictures are being decoded", _HOLD) from None
+    except DecoderUnavailable as error:
+        raise StepFailed(Reason.MODEL_UNAVAILABLE, str(error), RETRY) from None
     except DownloadFailed as failure:
         if failure.may_pass:
             raise StepFailed(Reason.MODEL_UNAVAILABLE, str(failure), RETRY) from None

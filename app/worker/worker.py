@@ -14,8 +14,10 @@ from app.messaging import command_line
 from app.messaging.configuration import build_broker_config, check_config
 from app.messaging.publishing import WorkerPublisher
 from app.messaging.start_checks import check_application
+from app.photos.health import DecodingHealth
 from app.runtime import startup
-from app.runtime.health import serve
+from app.runtime.health import Health, serve
+from app.settings import ImageDownloader, ScanWorkerSettings
 from app.worker._absences import CHAIN_TASKS, AbsenceReporter
 from app.worker._subscriptions import WorkerHealth
 from app.worker.consumer import ReportingConsumer
@@ -59,12 +61,18 @@ class Worker(worker.Worker):
 
     def start(self) -> None:
         """Runs until SIGTERM."""
-        serve(self.health, self.settings.metrics_port)
+        serve(self._choose_probed_health(), self.settings.metrics_port)
         signals.worker_shutting_down.connect(self._start_shutdown_timer, weak=False)
         startup.freeze_gc()
         with self._report_absences():
             super().start()
         tracing.close()
+
+    def _choose_probed_health(self) -> Health:
+        settings = self.settings
+        if isinstance(settings, ScanWorkerSettings) and settings.image_url_downloader is ImageDownloader.WORKER:
+            return DecodingHealth(self.health, clients.photo_decoders())
+        return self.health
 
     def _report_absences(self) -> AbstractContextManager[object]:
         if CHAIN_TASKS.isdisjoint(task.name for task in self.own_tasks):

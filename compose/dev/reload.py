@@ -3,6 +3,7 @@
 watchfiles' own command would not report that the service has exited, and would stop it with SIGINT instead of SIGTERM.
 """
 
+import ctypes
 import signal
 import subprocess
 import sys
@@ -15,10 +16,12 @@ _SOURCES = Path("app").resolve()
 _PAGE = f"{_SOURCES}/web/"
 """The API reads these files for each request, so they need no restart."""
 _STOP_SECONDS = 10
+_PR_SET_DUMPABLE = 4
 
 
 def run_with_reloads(command: list[str]) -> int:
     """Runs until SIGTERM, and returns the container's exit code."""
+    _hide_secrets_from_children()
     stopping = threading.Event()
     signal.signal(signal.SIGTERM, lambda *_: stopping.set())
     service = subprocess.Popen(command)
@@ -37,6 +40,12 @@ def run_with_reloads(command: list[str]) -> int:
             _report(f"exited with code {service.returncode}. Save a file in app/ to start it again")
     _stop(service)
     return 0
+
+
+def _hide_secrets_from_children() -> None:
+    """Keeps the service's photo decoders from reading this process's environment in /proc."""
+    if sys.platform == "linux":
+        ctypes.CDLL(None).prctl(_PR_SET_DUMPABLE, ctypes.c_ulong(0))
 
 
 def _has_just_exited(service: subprocess.Popen[bytes]) -> bool:

@@ -1,6 +1,7 @@
 """Tests the decoder processes, with the kernel's limits and real photos."""
 
 import os
+import resource
 import signal
 import socket
 import subprocess
@@ -11,15 +12,21 @@ from io import BytesIO
 from pathlib import Path
 
 import pytest
+from PIL import Image
 
 from app.domain.problem import Problem
 from app.photos._decoder import Decoder, Limits
+from app.photos.health import DecodingHealth
+from app.photos.jpeg import JPEG
 from app.photos.pictures import prepare_photo
 from app.photos.pool import MAIN_LIMITS, SPARE_LIMITS, DecoderPool
+from app.photos.refusals import DecoderUnavailable
+from app.runtime.health import LoopHealth
 from tests.common.clients import ROOT, wait_for
 from tests.common.platforms import linux_only
 from tests.common.processes import list_decoders, process_seconds
 from tests.data.costly_photos import slow_jpeg, tall_png
+from tests.slow.app.photos.test_pictures import encoded
 
 pytestmark = linux_only
 
@@ -35,6 +42,21 @@ from tests.data.costly_photos import slow_jpeg
 idle, busy = (Decoder(Limits(600_000_000, 600)) for _ in range(2))
 idle.start()
 busy.prepare(BytesIO(slow_jpeg()))
+"""
+
+SECRETIVE_PARENT = """
+import ctypes, os, sys
+from app.photos._decoder import Decoder, Limits
+
+if len(sys.argv) == 1:
+    # Give up root's capabilities (PR_CAPBSET_DROP), as a container does. Other users have none.
+    for capability in range(64):
+        ctypes.CDLL(None).prctl(24, ctypes.c_ulong(capability))
+    os.execv(sys.executable, [*sys.orig_argv, "again"])
+read = f"cat /proc/{os.getpid()}/environ >/dev/null && echo readable || echo denied"
+os.system(read)
+Decoder(Limits(600_000_000, 600)).start()
+os.system(read)
 """
 
 
@@ -106,29 +128,111 @@ def test_cpu_limit_applies_to_each_photo_separately(children, decoder):
     assert children() == [child]
 
 
-@pytest.mark.parametrize(("number", "name"), [(signal.SIGKILL, "Killed"), (signal.SIGSEGV, "Segmentation fault")])
-def test_crash_fails_only_its_photo(children, decoder, number, name):
+def test_child_that_found_damage_gets_no_other_photo(children, decoder):
+    decoder.start()
+    [child] = children()
+    with pytest.raises(Problem) as refused:
+        decoder.prepare(BytesIO(PHOTO.getvalue()[:5000]))
+    assert refused.value.cause == "damaged"
+    assert has_ended(child)
+
+
+def test_refused_videos_do_not_stay_in_child(children, decoder):
+    decoder.prepare(PHOTO)
+    [child] = children()
+    for _ in range(60):
+        with pytest.raises(Problem, match="unsupported-image"):
+            decoder.prepare(BytesIO(b"\0\0\0\x18ftypmp42" + bytes(5_000_000)))
+    assert children() == [child], "the child has grown"
+
+
+def test_child_that_has_grown_is_replaced(children, decoder, monkeypatch):
+    monkeypatch.setattr("app.photos._decoder._GROWTH_BYTES_MAX", 100_000)
+    decoder.start()
+    [child] = children()
+    assert decoder.prepare(PHOTO) == PREPARED
+    assert has_ended(child)
+
+
+@pytest.mark.parametrize("format", ["PNG", "JPEG"])
+def test_lack_of_memory_in_used_child_fails_no_photo(children, decoder, format):
+    """A lower limit stands for memory that earlier files have left. libjpeg reports the lack as damage."""
+    photo = encoded(Image.new("RGB", (5000, 5000)), format, progressive=True)
+    decoder.prepare(PHOTO)
+    [child] = children()
+    resource.prlimit(child, resource.RLIMIT_DATA, (60_000_000, 60_000_000))
+    assert decoder.prepare(photo).startswith(JPEG)
+    assert has_ended(child)
+
+
+def test_photo_is_damaged_only_after_a_second_crash(children, decoder):
+    decoder.start()
+    with ThreadPoolExecutor() as threads:
+        decoding = threads.submit(decoder.prepare, BytesIO(slow_jpeg()))
+        crashed = []
+        for _ in range(2):
+            [child] = wait_for("a new decoder", lambda: [pid for pid in children() if pid not in crashed])
+            wait_until_decoding(child)
+            os.kill(child, signal.SIGSEGV)
+            crashed.append(child)
+    assert decoding.exception().cause == "damaged"
+    assert "Segmentation fault" in decoding.exception().detail
+    assert decoder.prepare(PHOTO) == PREPARED
+
+
+@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGTERM, signal.SIGSTOP], ids=lambda number: number.name)
+def test_signal_from_outside_is_not_blamed_on_photo(children, decoder, number):
     decoder.prepare(PHOTO)
     [child] = children()
     with ThreadPoolExecutor() as threads:
         decoding = threads.submit(decoder.prepare, BytesIO(slow_jpeg()))
         wait_until_decoding(child)
         os.kill(child, number)
-    assert decoding.exception().cause == "damaged"
-    assert name in decoding.exception().detail
+    assert isinstance(decoding.exception(), DecoderUnavailable)
+    assert has_ended(child)
     assert decoder.prepare(PHOTO) == PREPARED
 
 
-def test_child_that_is_killed_while_idle_fails_no_photo(children, decoder):
+@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP], ids=lambda number: number.name)
+def test_signal_to_idle_child_fails_no_photo(children, decoder, number):
     decoder.prepare(PHOTO)
-    os.kill(*children(), signal.SIGKILL)
-    assert decoder.prepare(PHOTO) == PREPARED
+    [child] = children()
+    os.kill(child, number)
+    assert decoder.prepare(BytesIO(PHOTO.getvalue() + bytes(5_000_000))) == PREPARED
+    assert has_ended(child)
 
 
-def test_failed_start_is_not_blamed_on_photo(decoder, monkeypatch):
-    monkeypatch.setattr(sys, "executable", "/bin/false")
-    with pytest.raises(RuntimeError, match="did not start"):
-        decoder.prepare(PHOTO)
+@pytest.mark.parametrize("script", ["exit 1", "exec sleep 600", "printf '\\0\\0\\0\\0'; exec sleep 600"])
+def test_child_that_exits_or_hangs_is_not_blamed_on_photo(decoder, monkeypatch, tmp_path, script):
+    program = tmp_path / "python"
+    program.write_text(f"#!/bin/sh\n{script}\n")
+    program.chmod(0o700)
+    monkeypatch.setattr(sys, "executable", str(program))
+    monkeypatch.setattr("app.photos.process._CHECK_MILLISECONDS", 20)
+    with pytest.raises(DecoderUnavailable):
+        decoder.prepare(BytesIO(bytes(5_000_000)))
+
+
+@pytest.mark.parametrize("program", ["/bin/false", "/missing"])
+def test_process_is_unready_while_decoder_cannot_start(children, monkeypatch, program):
+    with closing(DecoderPool()) as pool:
+        health = DecodingHealth(LoopHealth(clock=lambda: 0), pool)
+        assert health.is_ready
+        [child] = children()
+        with monkeypatch.context() as broken:
+            broken.setattr(sys, "executable", program)
+            os.kill(child, signal.SIGKILL)
+            wait_for("the probe to fail", lambda: not health.is_ready)
+            assert health.is_alive
+            assert "did not start" in health.complaint
+        assert health.is_ready
+
+
+def test_child_cannot_read_environment_of_parent():
+    result = subprocess.run(
+        [sys.executable, "-c", SECRETIVE_PARENT], cwd=ROOT, capture_output=True, text=True, check=True
+    )
+    assert result.stdout.split() == ["readable", "denied"]
 
 
 def test_child_inherits_no_secrets_or_sockets(children, decoder, monkeypatch):
@@ -153,7 +257,7 @@ def test_close_ends_busy_child_without_replacing_it(children, decoder):
         decoding = threads.submit(decoder.prepare, BytesIO(slow_jpeg()))
         wait_until_decoding(child)
         decoder.close()
-    assert isinstance(decoding.exception(), Problem)
+    assert isinstance(decoding.exception(), DecoderUnavailable)
     assert children() == []
 
 

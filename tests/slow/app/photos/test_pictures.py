@@ -1,17 +1,18 @@
+import gc
 import io
-import os
 import random
 import struct
+import weakref
 import zlib
+from contextlib import suppress
 from functools import cache
 
 import pytest
 from PIL import Image, ImageDraw, ImageFilter, PngImagePlugin
 
 from app.api.problems import Problem
+from app.photos.heif import is_truncated
 from app.photos.pictures import LONGEST_SIDE, prepare_photo
-from tests.common.platforms import linux_only
-from tests.common.processes import memory_within
 
 ORIENTATION = 0x0112
 GPS = 0x8825
@@ -206,6 +207,28 @@ def test_truncated_photo_is_rejected_as_damaged(format: str, share: float) -> No
     assert (refused.value.status, refused.value.cause) == (422, "damaged")
 
 
+@cache
+def tiled_heic() -> bytes:
+    """Returns a HEIC that consists of tiles, like a phone's."""
+    return encoded(scene(), "HEIF", tile_size=128, xmp=b"<notes/>").getvalue()
+
+
+@pytest.mark.parametrize("share", [0.2, 0.6, 0.9])
+def test_heic_with_missing_tiles_is_rejected_as_damaged(share: float) -> None:
+    file = tiled_heic()
+    assert color_at(decoded(prepare_photo(io.BytesIO(file))), 0.9, 0.9) == "blue"
+    with pytest.raises(Problem) as refused:
+        prepare_photo(io.BytesIO(file[: int(share * len(file))]))
+    assert (refused.value.status, refused.value.cause) == (422, "damaged")
+
+
+def test_heic_with_truncated_metadata_is_not_truncated() -> None:
+    pictures = tiled_heic().removesuffix(b"<notes/>")
+    assert len(pictures) < len(tiled_heic())
+    assert not is_truncated(pictures)
+    assert is_truncated(pictures[:-1])
+
+
 @pytest.mark.parametrize(
     ("format", "mode", "white"),
     [("PNG", "I;16", 65535), ("TIFF", "I;16", 65535), ("TIFF", "I", 2**31 - 1), ("TIFF", "F", 1)],
@@ -266,12 +289,14 @@ def test_unusable_photo_is_rejected(file: io.BytesIO, status: int) -> None:
     assert refused.value.status == status
 
 
-@linux_only
-def test_rejected_photo_releases_memory() -> None:
-    photo = encoded(Image.new("RGBA", (5000, 4000)), "PNG").getvalue()[:-1000]
-    refusals = []
-    with memory_within(250 * MEGABYTE, [os.getpid()]):  # One picture needs 80 MB.
-        for _ in range(5):
-            with pytest.raises(Problem) as refused:
-                prepare_photo(io.BytesIO(photo))
-            refusals.append(refused.value)
+def test_refused_file_is_freed_without_garbage_collection() -> None:
+    file = io.BytesIO(video())
+    reference = weakref.ref(file)
+    gc.disable()
+    try:
+        with suppress(Problem):
+            prepare_photo(file)
+        del file
+        assert reference() is None
+    finally:
+        gc.enable()

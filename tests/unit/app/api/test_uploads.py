@@ -1,6 +1,7 @@
 """Tests the API when more photos arrive than it can decode at once."""
 
 import asyncio
+import sys
 import threading
 from collections.abc import AsyncIterator
 from dataclasses import replace
@@ -58,6 +59,13 @@ def test_image_url_is_refused_if_nothing_downloads_it(api: Api) -> None:
     assert "Upload the photo" in response.json()["detail"]
 
 
+def test_decoder_that_cannot_start_gives_503_with_retry_after(api: Api, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys, "executable", "false")
+    response = api.post(files={"image": ("photo.jpg", b"photo")})
+    assert (response.status_code, response.headers["retry-after"]) == (503, "2")
+    assert response.json()["type"].endswith("decoder-unavailable")
+
+
 class SlowDecoders:
     """Fake decoders that block on each photo until the test releases them."""
 
@@ -85,7 +93,7 @@ class SlowDecoders:
 def decoders(api: Api, monkeypatch: pytest.MonkeyPatch) -> SlowDecoders:
     app: Any = api.client.app
     slow = SlowDecoders(httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://api"))
-    monkeypatch.setattr(Decoder, "prepare", slow.prepare)
+    monkeypatch.setattr(Decoder, "prepare_once", slow.prepare)
     return slow
 
 

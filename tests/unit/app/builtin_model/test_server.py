@@ -19,6 +19,7 @@ from app.model_client.chat import ModelClient
 from app.model_client.errors import Action
 from app.photos.download import DownloadFailed
 from app.photos.pictures import prepare_photo
+from app.photos.refusals import DecoderUnavailable
 from app.rules.advice import Guess, advice_for_item
 from app.settings import ImageDownloader
 from app.state.record import Reason, Step
@@ -48,6 +49,8 @@ def model_gate():
 def url(model_gate, monkeypatch):
     def recognise(photo):
         assert model_gate.wait(30)
+        if photo == b"unlucky":
+            raise DecoderUnavailable("the decoder process was interrupted (Killed)")
         return SEEN.get(photo) or prepare_photo(BytesIO(photo))
 
     async def download(url):
@@ -128,6 +131,12 @@ def test_bad_image_fails_only_its_scan(scan, given, reason):
     with pytest.raises(StepFailed) as failure:
         scan(**given)
     assert (failure.value.reason, failure.value.decision.delay_seconds) == (reason, 0)
+
+
+def test_fault_of_decoder_makes_the_scan_wait(scan):
+    with pytest.raises(StepFailed) as failure:
+        scan(b"unlucky")
+    assert (failure.value.reason, failure.value.decision.action) == (Reason.MODEL_UNAVAILABLE, Action.WAIT)
 
 
 def test_refused_probe_lets_the_call_through(scan):

@@ -26,6 +26,7 @@ from app.network import addresses, resolver
 from app.photos import download as module
 from app.photos.download import DownloadFailed, download_public_url
 from app.photos.pool import DecoderPool, DecodersBusy
+from app.photos.refusals import DecoderUnavailable
 from app.settings import ImageDownloader
 from app.state.record import Reason
 from app.state.steps import StepInput
@@ -152,6 +153,13 @@ def test_scan_is_held_while_decoders_are_busy(site, sent_to_model, monkeypatch):
     with pytest.raises(StepFailed) as failure:
         sent_to_model(f"{site}/photo")
     assert failure.value.decision.action is Action.HOLD
+
+
+def test_fault_of_decoder_is_retried(site, sent_to_model, monkeypatch):
+    monkeypatch.setattr(DecoderPool, "prepare", Mock(side_effect=DecoderUnavailable("killed")))
+    with pytest.raises(StepFailed) as failure:
+        sent_to_model(f"{site}/photo")
+    assert (failure.value.reason, failure.value.decision) == (Reason.MODEL_UNAVAILABLE, RETRY)
 
 
 @pytest.mark.parametrize(

@@ -8,13 +8,19 @@ from typing import NamedTuple
 
 import pytest
 
-from app.photos._decoder import DecoderEnded
+from app.photos._decoder import DecodingFailed
 from app.photos.pool import MAIN_LIMITS, DecoderPool, DecodersBusy
-from app.photos.refusals import DAMAGED, LARGE, too_many_pixels_error, unsupported_format_error, unusable_image_error
+from app.photos.refusals import (
+    LARGE,
+    DecoderUnavailable,
+    too_many_pixels_error,
+    unsupported_format_error,
+    unusable_image_error,
+)
 from tests.common.clients import wait_for
 
 WAIT_SECONDS = 600
-OVER_LIMIT = DecoderEnded(**vars(too_many_pixels_error("Over a limit")))
+OVER_LIMIT = DecodingFailed(**vars(too_many_pixels_error("Over a limit")))
 
 
 class Call(NamedTuple):
@@ -50,6 +56,8 @@ def scene(monkeypatch):
             scene.calls.put(call)
             return call.reply.result(30)
 
+        prepare_once = prepare
+
     monkeypatch.setattr("app.photos.pool.Decoder", FakeDecoder)
     with ThreadPoolExecutor(8) as threads:
         scene = Scene(threads)
@@ -66,7 +74,7 @@ def main_reply(scene):
         reply.set_result(b"")
 
 
-@pytest.mark.parametrize("problem", [OVER_LIMIT, unusable_image_error(DAMAGED, "Or out of memory.")])
+@pytest.mark.parametrize("problem", [OVER_LIMIT, DecoderUnavailable("killed")])
 def test_failure_in_spare_decoder_is_retried_in_main_one(scene, main_reply, problem):
     second = scene.send(b"second")
     scene.expect("spare", b"second").set_exception(problem)
@@ -85,10 +93,11 @@ def test_large_photo_does_not_hold_up_small_one_of_its_client(scene, main_reply)
     assert large.result(30) == b"jpeg"
 
 
-def test_failure_in_main_decoder_is_final(scene):
+@pytest.mark.parametrize("error", [OVER_LIMIT, DecoderUnavailable("killed")])
+def test_failure_in_main_decoder_is_final(scene, error):
     first = scene.send(b"first")
-    scene.expect("main", b"first").set_exception(OVER_LIMIT)
-    assert first.exception(30) is OVER_LIMIT
+    scene.expect("main", b"first").set_exception(error)
+    assert first.exception(30) is error
 
 
 @pytest.mark.usefixtures("main_reply")
