@@ -24,8 +24,9 @@ _Write = Callable[[memoryview], int]
 
 def write_message(write: _Write, message: IO[bytes]) -> None:
     """Copies the file in small pieces, because glibc would keep a whole photo's memory for each thread."""
-    _write_all(write, message.seek(0, os.SEEK_END).to_bytes(_LENGTH_BYTES))
+    length = message.seek(0, os.SEEK_END).to_bytes(_LENGTH_BYTES)
     message.seek(0)
+    _write_all(write, length + message.read(_PIECE_BYTES))
     while piece := message.read(_PIECE_BYTES):
         _write_all(write, piece)
 

@@ -125,9 +125,11 @@ def _shrink_picture(picture: Image.Image) -> Image.Image:
     elif picture.mode.startswith(("I", "F")):
         white = 0xFFFF if picture.mode.startswith("I;16") else cast(float, picture.getextrema()[1]) or 1
         picture = picture.point(lambda value: value * (255 / white)).convert("L")
-    # The result is always a copy, whose metadata may be changed. An opened file still needs its own.
-    # This filter takes half the time of the default one, and is good enough for a model.
-    picture = picture.resize(_shrunk_size(*picture.size), Image.Resampling.BOX, reducing_gap=2)
+    size = _shrunk_size(*picture.size)
+    # Resizing also makes a copy, whose metadata may be cleared. An opened JPEG allows that too, but a WebP does not.
+    if size != picture.size or picture.format != "JPEG":
+        # This filter takes half the time of the default one, and is good enough for a model.
+        picture = picture.resize(size, Image.Resampling.BOX, reducing_gap=2)
     if picture.has_transparency_data:
         on_white = Image.new("RGB", picture.size, "white")
         with_alpha = picture.convert("RGBA")

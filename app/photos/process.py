@@ -85,14 +85,14 @@ class DecoderProcess:
         return self._read_status().resident_bytes - (self._initial_bytes or 0)
 
     def is_ready(self) -> bool:
-        """Waits for the process to start, and returns whether it can take a photo."""
+        """Waits for the process to start, and returns whether it has started and still exists."""
         if self._initial_bytes is None:
             try:
                 self.read_reply()
             except EOFError:
                 return False
             self._initial_bytes = self._read_status().resident_bytes
-        return self._process.poll() is None and self._read_status().state != _STOPPED
+        return self._process.poll() is None
 
     def accepts(self, photo: IO[bytes]) -> bool:
         try:
@@ -122,8 +122,9 @@ class DecoderProcess:
         return self._replies.read(size)
 
     def _write(self, content: memoryview) -> int:
-        self._wait_for(self._photos, select.POLLOUT)
-        return self._photos.write(content) or 0
+        while not (written := self._photos.write(content)):
+            self._wait_for(self._photos, select.POLLOUT)
+        return written
 
     def _wait_for(self, pipe: FileIO, event: int) -> None:
         """Waits as long as the process works, however slowly. A timeout would refuse photos on a busy node."""
