@@ -74,11 +74,12 @@ async def livez() -> Fine:
 
 @router.get("/readyz", responses=error_responses(HTTPStatus.SERVICE_UNAVAILABLE))
 async def readyz(services: ServicesOfApp) -> Fine:
-    """Reports whether Redis is available. Scans are accepted even while the broker is unavailable.
+    """Reports whether Redis and the photo decoder are available. Scans are accepted even without the broker.
 
     With Sentinels, the process stays ready for 30 s after Redis last responded, which outlasts a failover.
     """
     await services.scans.ping()
+    await services.uploads.check()
     return Fine()
 
 

@@ -121,6 +121,13 @@ def test_unavailable_stream_lets_browser_reconnect(
     assert api.hub.streams == 0
 
 
+def test_decoder_that_cannot_start_fails_readiness(api: Api, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("sys.executable", "false")
+    unready = api.client.get("/readyz")
+    assert unready.status_code == 503
+    assert "decoder process did not start" in unready.text
+
+
 def test_redis_outage_fails_readiness_but_not_liveness(api: Api) -> None:
     assert api.client.get("/readyz").status_code == 200
     api.scans.fault = ConnectionError()
