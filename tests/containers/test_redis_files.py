@@ -1,5 +1,7 @@
 """Redis' files keep everything that the application has confirmed, and nothing that it has promised to delete."""
 
+import os
+import sys
 import time
 import uuid
 from collections.abc import Iterator
@@ -10,6 +12,8 @@ import pytest
 
 from app.authz.blocklist import BlockStore
 from app.state.record import photo_key
+from infra.config.keys import defaults
+from infra.library.kubernetes.resources import amount
 from tests.common.clients import Scans, wait_for
 from tests.common.load import Load
 from tests.containers.support.application import WORKER, Application
@@ -19,6 +23,7 @@ pytestmark = [pytest.mark.privileged, pytest.mark.usefixtures("clean_queues")]
 
 TIMEOUT_SECONDS = 120
 ERASURE_SECONDS = 600
+PHOTO_BYTES = 150_000
 
 
 @pytest.fixture
@@ -135,3 +140,32 @@ def test_erased_photo_leaves_the_volume_within_ten_minutes_by_default(
         _, user, secrets = submit_private_scan(application, photo, volume)
         scans.http.delete("/me", headers={"X-User-ID": user}).raise_for_status()
     wait_for("the erased data to leave", lambda: not find_in_files(volume, *secrets), ERASURE_SECONDS, every_seconds=5)
+
+
+@pytest.mark.long
+def test_rewrite_of_a_full_redis_stays_within_the_pods_memory(application: Application) -> None:
+    """Replaces 100 photos per second during a rewrite that is slowed to the 125 MB/s of a gp3 volume."""
+    photo = os.urandom(PHOTO_BYTES)
+    with application.healthy_afterwards(), application.redis(binary=True) as redis:
+        count = 0
+        try:
+            while (memory := redis.info("memory"))["used_memory"] < 0.97 * memory["maxmemory"]:
+                redis.set(f"filler:{count}", photo)
+                count += 1
+            wait_for("earlier rewrites", lambda: not redis.info("persistence")["aof_rewrite_in_progress"], 300)
+            redis.config_set("rdb-key-save-delay", PHOTO_BYTES // 125)
+            redis.bgrewriteaof()
+            peak = 0
+            while (about := redis.info())["aof_rewrite_in_progress"]:
+                peak = max(peak, about["used_memory_rss"] + about["current_cow_peak"])
+                for _ in range(10):
+                    count -= 1
+                    redis.delete(f"filler:{count}")
+                    redis.set(f"filler:new:{count}", photo)
+                time.sleep(0.1)
+            assert about["aof_last_bgrewrite_status"] == "ok"
+        finally:
+            redis.config_set("rdb-key-save-delay", 0)
+            redis.delete(*redis.keys("filler:*"))
+    sys.stdout.write(f"data {about['used_memory'] >> 20} MiB, peak {peak >> 20} MiB\n")
+    assert about["used_memory"] < peak < amount(defaults()["redisMemoryLimit"])
