@@ -74,6 +74,9 @@ PROJECTS = (
     Project("the Django example", "dev", "examples/django", OWN_IMAGE, declares_settings=False, policy_file="library"),
 )
 
+UPGRADE_STEPS = {"apiAllowAnonymous": True, "apiAllowPlainHttp": True, "imageUrlDownloader": "worker"}
+"""The settings that the changelog asks of a project of the last release that keeps its open load balancer."""
+
 NAMES = ("metadata.name", "metadata.namespace")
 IMMUTABLE_PROPERTIES = {
     "Namespace": NAMES,
@@ -154,7 +157,9 @@ def record_current(project: Project, root: Path) -> Recording:
     try:
         with contextlib.chdir(program.parent):
             return record(
-                lambda: runpy.run_path(str(program.parent), run_name="__main__"), project.config(root), project.stack
+                lambda: runpy.run_path(str(program.parent), run_name="__main__"),
+                project.config(root) | namespaced({} if root == ROOT else UPGRADE_STEPS),
+                project.stack,
             )
     finally:
         gc.enable()
