@@ -156,7 +156,6 @@ def is_for_postgres(policy: Resource) -> bool:
             "*/rabbitmq-cluster-operator",
             "*/cloudnative-pg",
             "scan/gateway",
-            "scan/scan-api",
         ],
         "policies that may allow ingress from every address, for public pods and admission webhooks; the `host` of "
         "a `Web` or `Flower` needs no entry",
