@@ -41,7 +41,6 @@ HIGH_AVAILABILITY = {"highAvailability": "true"}
 HIGH_AVAILABILITY_WITH_EXTRAS = {
     **HIGH_AVAILABILITY,
     **BUILTIN_MODEL,
-    **OPEN_LOAD_BALANCER,
     "backupUrl": "s3://eco2-backups/prod",
     "alertWebhookUrl": f"https://pager.example/{RECEIVER_TOKEN}",
     "alertSlackUrl": f"https://hooks.slack.example/services/{RECEIVER_TOKEN}",

@@ -14,6 +14,7 @@ from tests.slow import variants
 from tests.unit.policies.conftest import changed, messages, recorded_stack
 
 JWT = "envoy.filters.http.jwt_authn"
+PUBLIC = variants.WITH_TOKENS | {"apiServiceType": "LoadBalancer", "apiAllowPlainHttp": "true"}
 KEYS = {"provider_name": "keys"}
 
 Json = dict[str, Any]
@@ -24,7 +25,7 @@ def gateway() -> tuple[Resource, str]:
     """Returns the gateway's ConfigMap and the name of the configuration file in it."""
     [config_map] = (
         config_map
-        for config_map in recorded_stack("prod", **variants.WITH_TOKENS).resources_of_kind("ConfigMap")
+        for config_map in recorded_stack("prod", **PUBLIC).resources_of_kind("ConfigMap")
         if config_map.object_name == "gateway"
     )
     [file] = config_map.get("data")
@@ -33,7 +34,7 @@ def gateway() -> tuple[Resource, str]:
 
 def token_violations(data: Any) -> list[str]:
     config_map = gateway()[0]
-    resources = recorded_stack("prod", **variants.WITH_TOKENS).resources
+    resources = recorded_stack("prod", **PUBLIC).resources
     return messages(
         "require-tokens",
         *(changed(resource, "data", data) if resource is config_map else resource for resource in resources),

@@ -68,7 +68,7 @@ def replaced(resource: Resource, properties: Any) -> Resource:
 
 def test_single_unknown_value_never_blocks_or_crashes() -> None:
     seen = set()
-    choices = load_settings("prod")
+    choices = {**load_settings("prod"), "forbid-public-services": {"services": ["scan/scan-api"]}}
     overlays = ({}, STORES, variants.HIGH_AVAILABILITY_WITH_EXTRAS | variants.GATEWAY_TLS)
     resources = [resource for overlay in overlays for resource in recorded_stack("prod", **overlay).resources]
     for resource in (resource for resource in resources if resource.kind != "CustomResourceDefinition"):

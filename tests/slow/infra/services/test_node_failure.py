@@ -40,7 +40,8 @@ def test_beat_leaves_dead_node_within_seconds(stack: Recording, prod: Recording)
     assert "tolerations" not in prod.one("Deployment", BEAT).spec["template"]["spec"]
 
 
-def test_load_balancer_uses_local_traffic_policy_and_fast_checks(stack: Recording) -> None:
+def test_load_balancer_uses_local_traffic_policy_and_fast_checks() -> None:
+    stack = run_stack("prod", **variants.HIGH_AVAILABILITY, **variants.OPEN_LOAD_BALANCER)
     service = stack.one("Service", "scan-api", "scan")
     assert service.spec["externalTrafficPolicy"] == "Local"
     assert service.metadata["annotations"]["service.beta.kubernetes.io/aws-load-balancer-healthcheck-interval"] == "5"
