@@ -10,7 +10,7 @@ from pathlib import Path
 
 from infra.library.stores.replicated import files
 from tests.common.clients import Json, wait_for
-from tests.containers.support.application import API, REWARDS, WELL_SECONDS, WORKER, Application
+from tests.containers.support.application import API, REWARDS, WEBHOOKS, WELL_SECONDS, WORKER, Application
 
 SERVERS = {f"server-{index}": 7000 + index for index in range(3)}
 SENTINELS = {f"sentinel-{index}": 27000 + index for index in range(3)}
@@ -146,7 +146,7 @@ def replicated(
     with (
         application.healthy_afterwards(),
         application.extra_services({name: _service(name, image, folder, disk) for name in SERVERS | SENTINELS}),
-        application.env(API, WORKER, REWARDS, **variables),
+        application.env(API, WORKER, REWARDS, WEBHOOKS, **variables),
     ):
         group = SentinelGroup(application)
         group.wait_until_healthy()

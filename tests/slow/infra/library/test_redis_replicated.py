@@ -13,7 +13,8 @@ def ha_stack() -> Recording:
 
 def test_clients_get_sentinel_addresses_and_wait_for_them(ha_stack: Recording, prod: Recording) -> None:
     clients = [resource for resource in ha_stack.of_kind("Deployment") if "REDIS_HOST" in env(resource)]
-    assert {resource.metadata["name"] for resource in clients} == {"scan-api", "scan-worker", "reward-worker", "authz"}
+    names = {resource.metadata["name"] for resource in clients}
+    assert names == {"scan-api", "scan-worker", "reward-worker", "webhook-worker", "authz"}
     servers = ha_stack.one("StatefulSet", "redis")
     for client in clients:
         assert env(client)["REDIS_SENTINELS"].split(",") == env(servers)["SENTINELS"].split()

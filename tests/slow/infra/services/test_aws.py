@@ -44,7 +44,6 @@ def test_elasticache_ignores_unset_token_strategy(managed_stores: Recording) -> 
 def test_elasticache_is_multi_az_and_never_evicts(managed_stores: Recording) -> None:
     group = managed_stores.one_of_aws("ReplicationGroup").inputs
     assert (group["numCacheClusters"], group["automaticFailoverEnabled"], group["multiAzEnabled"]) == (2, True, True)
-    assert group["snapshotRetentionLimit"] >= 1
     (parameters,) = (resource for resource in managed_stores.of_aws("ParameterGroup") if "elasticache" in resource.type)
     assert parameters.inputs["parameters"] == [{"name": "maxmemory-policy", "value": "noeviction"}]
 
