@@ -5,7 +5,7 @@ import re
 
 from tests.common.clients import ROOT
 from tests.regressions.comparison import Input, is_sampled
-from tests.slow.infra.test_upgrades import FORMER_QUEUES_EXAMPLE, PROD, PROJECTS, record_current
+from tests.slow.infra.test_upgrades import PROD, PROJECTS, record_current
 
 _VERDICTS = ("No changes", "OK", "Review carefully", "Blocked")
 _OWNERS = ("Deployment", "Queue", "Exchange")
@@ -16,7 +16,7 @@ def generate_inputs(roots, is_long):
     seen = set()
     # The examples come first, because a small stack is the quickest place to try an edit.
     for project in reversed(PROJECTS):
-        if project == FORMER_QUEUES_EXAMPLE or not (is_long or project == PROD or project.folder != "."):
+        if not (is_long or project == PROD or project.folder != "."):
             continue
         stack = _list_inputs(record_current(project, ROOT))
         for urn in stack:

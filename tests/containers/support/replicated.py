@@ -106,10 +106,12 @@ def _addresses(ports: dict[str, int]) -> list[str]:
 
 def _service(name: str, image: str, folder: Path, disk: Path | None = None) -> Json:
     data = "/data"
-    if disk and name in SERVERS:
-        (disk / name).mkdir()
-        (disk / name).chmod(0o777)
-        data = f"{disk / name}:/data:z"
+    if disk:
+        # Sentinels get a new folder too. podman-compose would reuse their volume, which remembers the earlier servers.
+        own = (disk if name in SERVERS else folder) / name
+        own.mkdir()
+        own.chmod(0o777)
+        data = f"{own}:/data:z"
     return {
         "image": image,
         "user": "redis",
