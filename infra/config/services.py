@@ -239,7 +239,8 @@ def _check_request_fields(name: str, text: str) -> None:
 def _check_downloader(name: str, value: str) -> None:
     if value not in ("", "worker", "model", "none"):
         raise SettingsError(
-            f"{name} must be worker, model or none (got {value!r}). To use the default, run: pulumi config rm eco2:{name}"
+            f"{name} must be worker, model or none (got {value!r}). "
+            f"To use the default, run: pulumi config rm eco2:{name}"
         )
 
 
