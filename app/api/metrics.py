@@ -4,7 +4,7 @@ import time
 from contextlib import suppress
 from http import HTTPStatus
 
-from fastapi import APIRouter, Response
+from fastapi import APIRouter, HTTPException, Request, Response
 from prometheus_client import CONTENT_TYPE_LATEST, Counter, Gauge, Histogram, generate_latest
 from pydantic import BaseModel
 from redis.exceptions import RedisError
@@ -84,8 +84,10 @@ async def readyz(services: ServicesOfApp) -> Fine:
 
 
 @router.get("/metrics", include_in_schema=False)
-async def metrics(services: ServicesOfApp) -> Response:
-    """Returns the process's metrics in the Prometheus text format. The gateway does not forward this path."""
+async def metrics(request: Request, services: ServicesOfApp) -> Response:
+    """Returns the process's metrics in the Prometheus text format, but not through a gateway of the user's own."""
+    if "x-forwarded-for" in request.headers or "forwarded" in request.headers:
+        raise HTTPException(HTTPStatus.NOT_FOUND)
     STREAMS.set(services.hub.streams)
     try:
         OUTBOX_ENTRIES.set(await services.scans.outbox_length())

@@ -328,7 +328,8 @@ class Application:
     @contextmanager
     def memory_within(self, growth_bytes: int, service: str) -> Iterator[None]:
         """Asserts that the main process neither exits nor grows by more than ``growth_bytes`` during the block."""
-        self.exec(service, "sh", "-c", "echo 5 >/proc/1/clear_refs")  # reset the peak
+        # Reset the peak. A process that decodes photos closes its files in /proc to its own user.
+        self._engine("exec", "--user=0", self.container(service), "sh", "-c", "echo 5 >/proc/1/clear_refs")
         started = self._inspect(service)["State"]["StartedAt"]
         before = self._peak_bytes(service)
         yield

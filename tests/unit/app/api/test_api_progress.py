@@ -256,3 +256,10 @@ def test_users_data_is_not_cached(api: Api, path: str) -> None:
 def test_accepted_scan_is_not_cached(api: Api) -> None:
     response = api.post(json={"image_url": "https://example.com/can.jpg"})
     assert (response.status_code, response.headers["Cache-Control"]) == (202, "no-store")
+
+
+@pytest.mark.parametrize("header", [{"X-Forwarded-For": "192.0.2.7"}, {"Forwarded": "for=192.0.2.7"}])
+def test_metrics_are_not_served_through_a_gateway(api: Api, header: dict[str, str]) -> None:
+    assert api.client.get("/metrics").status_code == 200
+    response = api.client.get("/metrics", headers=header)
+    assert (response.status_code, response.json()["type"].rpartition(":")[2]) == (404, "not-found")
