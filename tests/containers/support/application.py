@@ -318,12 +318,17 @@ class Application:
     @contextmanager
     def frozen(self, *services: str) -> Iterator[None]:
         """Suspends the services' main processes during the block. Their connections stay open."""
-        containers = [self.container(service) for service in services]
-        self._engine("kill", "--signal=STOP", *containers)
+        self._signal_servers("STOP", services)
         try:
             yield
         finally:
-            self._engine("kill", "--signal=CONT", *containers)
+            self._signal_servers("CONT", services)
+
+    def _signal_servers(self, name: str, services: tuple[str, ...]) -> None:
+        self.signal(name, *services)
+        if "redis" in services:
+            # Its main process is a shell that waits for the server.
+            self.exec("redis", "sh", "-c", f"kill -{name} -1")
 
     @contextmanager
     def memory_within(self, growth_bytes: int, service: str) -> Iterator[None]:

@@ -64,8 +64,13 @@ def redis() -> Redis:
 @cache
 def fault_parameters(scan_id: str) -> dict[str, list[str]]:
     """Returns the scan's fault parameters. They are cached, because a test may freeze Redis during a step."""
-    address = redis().hget(task_key(scan_id), "image_url")
-    return parse_qs(urlsplit(address.decode() if isinstance(address, bytes) else "").query)
+    # The record loses its URL when the scan completes, and another process may still reach a fault point.
+    copy = f"fault-url:{scan_id}"
+    address = redis().hget(task_key(scan_id), "image_url") or redis().get(copy)
+    parameters = parse_qs(urlsplit(address.decode() if isinstance(address, bytes) else "").query)
+    if "fault" in parameters:
+        redis().set(copy, address, ex=600)
+    return parameters
 
 
 def is_requested(scan_id: str, point: str) -> bool:
