@@ -191,7 +191,7 @@ def test_upgrade_keeps_volume_data(docker: Docker, shell: Shell) -> None:
     shutil.copytree(LAST_RELEASE.root, docker.home / "clone", dirs_exist_ok=True)
     docker.give("clone")
     shell("chmod -R a+rX .")
-    shell(WITHOUT_BUILD)
+    shell("MODEL=stand-in make run")
     redis = "docker compose exec -T redis sh -c 'REDISCLI_AUTH=$REDIS_PASSWORD redis-cli {}'"
     broker = "docker compose exec -T rabbitmq rabbitmqctl"
     shell(f"{CHARACTERS} add char-cup --name=Cup --type=cup --dialog=Hello")
