@@ -190,7 +190,8 @@ def test_upgrade_keeps_volume_data(docker: Docker, shell: Shell) -> None:
     shell("git rm -r --quiet .")
     shutil.copytree(LAST_RELEASE.root, docker.home / "clone", dirs_exist_ok=True)
     docker.give("clone")
-    shell("chmod -R a+rX .")
+    # This Docker has only the wheels of today's lock file.
+    shell("git checkout HEAD -- app/requirements.lock; chmod -R a+rX .")
     shell("MODEL=stand-in make run")
     redis = "docker compose exec -T redis sh -c 'REDISCLI_AUTH=$REDIS_PASSWORD redis-cli {}'"
     broker = "docker compose exec -T rabbitmq rabbitmqctl"
