@@ -7,7 +7,7 @@ if not IN_CHECKOUT:
     from ..app import topology
     from ..app.gateway.bootstrap import HEALTH_PORT, HEALTH_TLS_PORT, METRICS_PORT, Address, Certificate, Gateway
     from ..app.gateway.bootstrap import build_envoy_bootstrap
-    from ..app.gateway.health import DRAIN_SECONDS, _max_drain_seconds
+    from ..app.gateway.health import DRAIN_SECONDS, max_drain_seconds
     from ..app.gateway.hosts import ANY_HOST, Hosts, normalize_hosts
     from ..app.gateway.public import ANSWER_SECONDS, BODY_SECONDS, HTTP_PORT, HTTPS_PORT, IDLE_SECONDS
     from ..app.gateway.public import Tokens, normalize_origins
@@ -16,7 +16,7 @@ else:
     from app import topology
     from app.gateway.bootstrap import HEALTH_PORT, HEALTH_TLS_PORT, METRICS_PORT, Address, Certificate, Gateway
     from app.gateway.bootstrap import build_envoy_bootstrap
-    from app.gateway.health import DRAIN_SECONDS, _max_drain_seconds
+    from app.gateway.health import DRAIN_SECONDS, max_drain_seconds
     from app.gateway.hosts import ANY_HOST, Hosts, normalize_hosts
     from app.gateway.public import ANSWER_SECONDS, BODY_SECONDS, HTTP_PORT, HTTPS_PORT, IDLE_SECONDS
     from app.gateway.public import Tokens, normalize_origins

@@ -10,7 +10,7 @@ from .tasks import Task
 DEFAULT_SECONDS = 60
 """Pulumi.yaml, compose.yaml and infra/config cannot import this value, so a test compares their defaults with it."""
 
-_BROKER_CONSUMER_TIMEOUT = timedelta(minutes=30)
+BROKER_CONSUMER_TIMEOUT = timedelta(minutes=30)
 
 
 def fit_queues(definitions: Definitions, steps: Collection[Task], seconds: float) -> Definitions:
@@ -19,7 +19,7 @@ def fit_queues(definitions: Definitions, steps: Collection[Task], seconds: float
     A worker prefetches from each step's queue, so a message may wait for a task of every other step before its own.
     """
     needed = len(steps) * (timedelta(seconds=seconds) + timedelta(minutes=1))
-    if needed <= _BROKER_CONSUMER_TIMEOUT:
+    if needed <= BROKER_CONSUMER_TIMEOUT:
         return definitions
     names = {task.queue for task in steps}
     queues = (replace(queue, consumer_timeout=needed) if queue.name in names else queue for queue in definitions.queues)

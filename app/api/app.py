@@ -108,7 +108,7 @@ def _make_lifespan(settings: ApiSettings) -> Callable[[FastAPI], Any]:
         endings = EndingStore(outbox, ttl_seconds=settings.state_ttl_seconds)
         resumer = Resumer(ResumingStore(outbox), endings, broker_connection(settings, heartbeat_seconds=0))
         runs = (services.hub.run, services.hub.send_keepalives, services.memory.run)
-        loops = [asyncio.create_task(_run_forever(run)) for run in runs]
+        loops = [asyncio.create_task(run_forever(run)) for run in runs]
         for relay in relays:
             relay.start()
         dead_letters.start()
@@ -119,7 +119,7 @@ def _make_lifespan(settings: ApiSettings) -> Callable[[FastAPI], Any]:
         finally:
             resumer.stop()
             dead_letters.stop()
-            await asyncio.gather(*map(_stop_loop, loops))
+            await asyncio.gather(*map(stop_loop, loops))
             await asyncio.gather(*(asyncio.to_thread(relay.stop) for relay in relays))
             outbox.close()
             services.uploads.close()
@@ -143,13 +143,13 @@ def _threadsafe_fail_scan(scans: ScanStore) -> FailScan:
     return fail_scan
 
 
-async def _stop_loop(loop: asyncio.Task[None]) -> None:
+async def stop_loop(loop: asyncio.Task[None]) -> None:
     """Cancels a task until it ends. A failing clean-up can swallow a cancellation, as can redis-py on Python 3.11."""
     while loop.cancel():
         await asyncio.wait([loop], timeout=1)
 
 
-async def _run_forever(run: Callable[[], Awaitable[None]]) -> None:
+async def run_forever(run: Callable[[], Awaitable[None]]) -> None:
     """Runs a background loop, and logs and restarts it after an exception."""
     while True:
         try:

@@ -59,7 +59,7 @@ def parse_arguments(argv: list[str]) -> argparse.Namespace:
 
     A block outlasts the token's expiry by the clock skew that the gateway allows.
     """
-    parser = _build_parser()
+    parser = build_parser()
     args = parser.parse_args(argv)
     if args.command != "serve" and args.stdin:
         try:
@@ -82,7 +82,7 @@ def _read_token_from_stdin() -> Token:
     return read_payload(extract_jwt_payload(sys.stdin.buffer.read(_REQUEST_BYTES).decode(errors="replace")))
 
 
-def _build_parser() -> argparse.ArgumentParser:
+def build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m app.authz", description=__doc__)
     commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
     commands.add_parser("serve", help="run the service until SIGTERM")

@@ -139,14 +139,14 @@ def _download_range(part: range) -> Iterator[bytes]:
         elif response.status_code == HTTPStatus.OK:
             if part.start:
                 tqdm.write(f"{response.url.host} ignores ranges: skipping {part.start / 1e6:,.0f} MB", file=sys.stderr)
-            yield from _slice_chunks(part, response.iter_bytes())
+            yield from slice_chunks(part, response.iter_bytes())
         elif response.status_code in _TEMPORARY_STATUSES:
             raise HTTPStatusError(answer, request=response.request, response=response)
         else:
             raise WeightsMissing(answer)
 
 
-def _slice_chunks(part: range, whole_file: Iterator[bytes]) -> Iterator[bytes]:
+def slice_chunks(part: range, whole_file: Iterator[bytes]) -> Iterator[bytes]:
     position = 0
     for chunk in whole_file:
         yield chunk[max(part.start - position, 0) : part.stop - position]

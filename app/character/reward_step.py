@@ -76,7 +76,7 @@ class RewardStep:
         if not request.may_earn:
             return False
         return self.rewards.store_reward(
-            request.task_id, _build_reward_field(reward, self.rewards.get_scan_language(request.task_id))
+            request.task_id, build_reward_field(reward, self.rewards.get_scan_language(request.task_id))
         )
 
     def _record_scan(self, request: RewardRequest) -> bool:
@@ -106,7 +106,7 @@ def _call_character(ask: Callable[[RewardRequest], T], request: RewardRequest) -
         raise CharacterUnavailable(repr(error)) from error
 
 
-def _build_reward_field(reward: Reward, language: Language) -> dict[str, Any]:
+def build_reward_field(reward: Reward, language: Language) -> dict[str, Any]:
     """Returns the value of ``result.reward``."""
     if reward.character is None:
         return {"status": RewardStatus.NONE}

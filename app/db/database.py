@@ -20,7 +20,7 @@ logger = logging.getLogger(__name__)
 _CONNECT_SECONDS = 20
 """A slow server keeps working on an abandoned login, so retrying sooner would only add to its load. A waiting login
 holds its place in the pool, which bounds that load. An unreachable server fails earlier, after ``_SILENCE_SECONDS``."""
-_STATEMENT_SECONDS = 10
+STATEMENT_SECONDS = 10
 """This is long enough for a slow server to finish its work, which a retry would otherwise repeat."""
 _LOCK_SECONDS = 1
 _SILENCE_SECONDS = 3
@@ -40,7 +40,7 @@ def create_database(
     Each connection is pinged before use, unless ``is_watched`` is set. A ``DatabaseWatch`` must then check the engine
     every second. When it finds a broken connection, the pool replaces all connections.
     """
-    statement = _STATEMENT_SECONDS if statement_seconds is None else statement_seconds
+    statement = STATEMENT_SECONDS if statement_seconds is None else statement_seconds
     session_settings = {
         "statement_timeout": f"{statement}s",
         "lock_timeout": f"{_LOCK_SECONDS}s",

@@ -28,7 +28,7 @@ _PROGRESS_SECONDS = 5.0
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Returns 0 on success and 1 on complete or partial failure. argparse exits with 2 on a usage error."""
-    args = _build_parser().parse_args(arguments)
+    args = build_parser().parse_args(arguments)
     if args.action == "schema":
         print(json.dumps(build_event_schema(args.type), indent=2))  # noqa: T201
         return 0
@@ -41,7 +41,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         return 1
 
 
-def _build_parser() -> argparse.ArgumentParser:
+def build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="python -m app.events", description="Replays events and prints their schemas."
     )

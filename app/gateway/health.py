@@ -9,12 +9,12 @@ HEALTH_PORT = 9001
 HEALTH_TLS_PORT = 9002
 
 
-def _max_drain_seconds(drain_seconds: int) -> int:
+def max_drain_seconds(drain_seconds: int) -> int:
     """Allows time for an upload that starts at the last moment, plus a few seconds for the API's response."""
     return drain_seconds + BODY_SECONDS + 5
 
 
-LONGEST_DRAIN_SECONDS = _max_drain_seconds(DRAIN_SECONDS)
+LONGEST_DRAIN_SECONDS = max_drain_seconds(DRAIN_SECONDS)
 
 _READY = {"match": {"path": "/readyz"}, "route": {"cluster": "admin", "prefix_rewrite": "/ready"}}
 _FAULT = "envoy.filters.http.fault"
@@ -63,7 +63,7 @@ def build_health_listener(drain_seconds: int = DRAIN_SECONDS) -> Json:
         _build_ok_route("/drain"),
         _build_ok_route("/second") | {"typed_per_filter_config": {_FAULT: wait}},
     ]
-    script = _DRAIN.format(least=drain_seconds, longest=_max_drain_seconds(drain_seconds))
+    script = _DRAIN.format(least=drain_seconds, longest=max_drain_seconds(drain_seconds))
     drain = build_typed_config("extensions.filters.http.lua.v3.Lua", default_source_code={"inline_string": script})
     filters = [
         {"name": "envoy.filters.http.lua", "typed_config": drain},

@@ -25,10 +25,10 @@ _IDLE_SECONDS = 4
 """A connection that has been idle for longer is dropped, because the server may close it just as it is reused. Servers
 that run on uvicorn close theirs after 5 s by default."""
 
-_SILENCE_SECONDS = 15
+SILENCE_SECONDS = 15
 """A connection fails when the server's kernel has acknowledged nothing for this long, as after its node's death. The
 kernel of a server that is only slow to answer acknowledges the keepalive probes."""
-_PROBE_SECONDS = 5
+PROBE_SECONDS = 5
 
 
 class ConnectionLost(ConnectionError):
@@ -75,7 +75,7 @@ class HttpTransport:
         except BaseException as error:
             connection.close()
             if isinstance(error, TimeoutError) and error.errno == errno.ETIMEDOUT:
-                raise ConnectionLost(f"the server has acknowledged nothing for {_SILENCE_SECONDS} s") from error
+                raise ConnectionLost(f"the server has acknowledged nothing for {SILENCE_SECONDS} s") from error
             if isinstance(error, OSError | IncompleteRead) and not isinstance(error, TimeoutError):
                 raise ConnectionLost(repr(error)) from error
             raise
@@ -168,9 +168,9 @@ class _DeadlineReader(io.RawIOBase):
 def _enable_tcp_keepalive(connected: socket.socket) -> None:
     if sys.platform == "linux":
         connected.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, True)
-        connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, _PROBE_SECONDS)
-        connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, _PROBE_SECONDS)
-        connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _SILENCE_SECONDS * 1000)
+        connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, PROBE_SECONDS)
+        connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, PROBE_SECONDS)
+        connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, SILENCE_SECONDS * 1000)
 
 
 def _is_internal_host(name: str) -> bool:

@@ -134,7 +134,7 @@ def _parse_entries(kind: type[_E], table: dict[str, Any], **shared: str) -> Iter
     return (kind.model_validate({"id": key, **shared, **fields}) for key, fields in table.items())
 
 
-def _index_by_id(entries: Iterable[_E]) -> dict[str, _E]:
+def index_by_id(entries: Iterable[_E]) -> dict[str, _E]:
     by_id: dict[str, _E] = {}
     for entry in entries:
         if by_id.setdefault(entry.id, entry) is not entry:
@@ -149,13 +149,13 @@ def _load_rules() -> tuple[dict[str, Rule], dict[str, Method], dict[str, Case]]:
     for name, file in files.items():
         methods += _parse_entries(Method, file.pop("methods"), rule=name)
         cases += _parse_entries(Case, file.pop("cases", {}))
-    return _index_by_id(_parse_entries(Rule, files)), _index_by_id(methods), _index_by_id(cases)
+    return index_by_id(_parse_entries(Rule, files)), index_by_id(methods), index_by_id(cases)
 
 
-SOURCES = _index_by_id(_parse_entries(Source, read_toml("sources.toml")))
-WARNINGS = _index_by_id(_parse_entries(Hazard, read_toml("warnings.toml")))
+SOURCES = index_by_id(_parse_entries(Source, read_toml("sources.toml")))
+WARNINGS = index_by_id(_parse_entries(Hazard, read_toml("warnings.toml")))
 RULES, METHODS, CASES = _load_rules()
-ITEMS = _index_by_id(
+ITEMS = index_by_id(
     item
     for room in sorted(FOLDER.glob("items/*.toml"))
     for method, table in read_toml(room).items()

@@ -26,7 +26,7 @@ from typing import Any, NamedTuple
 
 logger = logging.getLogger(__name__)
 
-_ATTEMPTS = 8
+ATTEMPTS = 8
 _NEXT_ATTEMPT_SECONDS = 0.25
 """The next attempt starts after this time, while the earlier ones keep waiting."""
 
@@ -42,13 +42,13 @@ asks for the bare name, and reports that it does not exist. A slower "no such na
 
 _KNOWN_MAX = 1024
 _NO_SUCH_NAME = (socket.EAI_NONAME, socket.EAI_NODATA)
-_RESOLV_CONF = Path("/etc/resolv.conf")
+RESOLV_CONF = Path("/etc/resolv.conf")
 
 
 def install() -> None:
     """Replaces ``socket.getaddrinfo`` in this process and its forks. With gevent, call it after the monkey patching."""
     if not isinstance(socket.getaddrinfo, Resolver):
-        resolver = Resolver(socket.getaddrinfo, _read_cluster_domain())
+        resolver = Resolver(socket.getaddrinfo, read_cluster_domain())
         os.register_at_fork(after_in_child=resolver.reset_after_fork)
         socket.getaddrinfo = resolver
 
@@ -64,10 +64,10 @@ def is_hostname(host: object) -> bool:
     return False
 
 
-def _read_cluster_domain() -> str:
+def read_cluster_domain() -> str:
     """Returns the domain of the pod's cluster, such as ``cluster.local``, or an empty string outside of Kubernetes."""
     with suppress(OSError, UnicodeError):
-        for line in _RESOLV_CONF.read_text().splitlines():
+        for line in RESOLV_CONF.read_text().splitlines():
             words = line.split()
             # kubelet puts these first: NAMESPACE.svc.DOMAIN, svc.DOMAIN, DOMAIN.
             if len(words) > 3 and words[0] == "search" and words[2] == f"svc.{words[3]}":
@@ -75,7 +75,7 @@ def _read_cluster_domain() -> str:
     return ""
 
 
-class _CachedAddresses(NamedTuple):
+class CachedAddresses(NamedTuple):
     addresses: list[Any]
     since: float
 
@@ -95,7 +95,7 @@ class Resolver:
     def __init__(self, getaddrinfo: Callable[..., list[Any]], cluster_domain: str) -> None:
         self._getaddrinfo = getaddrinfo
         self._cluster_domain = cluster_domain
-        self._known: OrderedDict[tuple[Any, ...], _CachedAddresses] = OrderedDict()
+        self._known: OrderedDict[tuple[Any, ...], CachedAddresses] = OrderedDict()
         self.reset_after_fork()
 
     def reset_after_fork(self) -> None:
@@ -115,13 +115,13 @@ class Resolver:
             return self._getaddrinfo(*query)
         if known is None:
             lookup.done.wait()
-        elif not lookup.done.wait(max(0, lookup.started + _wait_seconds(host, known) - time.monotonic())):
+        elif not lookup.done.wait(max(0, lookup.started + wait_seconds(host, known) - time.monotonic())):
             return list(known.addresses)
         if isinstance(lookup.outcome, Exception):
             raise copy.copy(lookup.outcome)
         return list(lookup.outcome)
 
-    def _join_or_start_lookup(self, query: tuple[Any, ...]) -> tuple[_Lookup, _CachedAddresses | None]:
+    def _join_or_start_lookup(self, query: tuple[Any, ...]) -> tuple[_Lookup, CachedAddresses | None]:
         """Returns the query's running lookup and its known addresses. Starts a lookup if none is running."""
         new = _Lookup()
         try:
@@ -157,7 +157,7 @@ class Resolver:
         """Updates the known addresses, and returns what the callers get."""
         known = self._known.pop(query, None)
         if isinstance(outcome, list):
-            known = _CachedAddresses(outcome, time.monotonic())
+            known = CachedAddresses(outcome, time.monotonic())
         elif known is None or _is_denial(outcome):
             return outcome
         self._known[query] = known
@@ -166,7 +166,7 @@ class Resolver:
         return known.addresses
 
 
-def _wait_seconds(host: str, known: _CachedAddresses) -> float:
+def wait_seconds(host: str, known: CachedAddresses) -> float:
     is_reliable = ".svc." in f"{host}." or time.monotonic() - known.since < _RECENT_SECONDS
     return _SHORT_WAIT_SECONDS if is_reliable else _LONG_WAIT_SECONDS
 
@@ -176,8 +176,8 @@ def _wait_for_first_answer(ask: Callable[[], list[Any]]) -> list[Any] | Exceptio
     outcomes: queue.Queue[tuple[list[Any] | Exception, float]] = queue.Queue()
     failures: list[Exception] = []
     started = 0
-    while len(failures) < _ATTEMPTS:
-        if started < _ATTEMPTS:
+    while len(failures) < ATTEMPTS:
+        if started < ATTEMPTS:
             started += 1
             try:
                 _start_thread(_attempt_lookup, ask, outcomes)

@@ -10,7 +10,7 @@ from app.domain.scan_ids import shorten_scan_ids
 current_task_id: ContextVar[str | None] = ContextVar("current_task_id", default=None)
 """The id of the scan that this thread or request is processing. Every log line includes its beginning."""
 
-_NOISY_LOGGERS = (
+NOISY_LOGGERS = (
     "amqp",
     "celery.app.trace",
     "celery.pool",
@@ -45,7 +45,7 @@ def configure_logging(level: str) -> None:
     handler = logging.StreamHandler()
     handler.setFormatter(JsonFormatter())
     logging.basicConfig(level=level.upper(), handlers=[handler], force=True)
-    for name in _NOISY_LOGGERS:
+    for name in NOISY_LOGGERS:
         logging.getLogger(name).setLevel(logging.ERROR)
     logging.getLogger("celery.app.trace").addFilter(_hide_task_outcomes)
 

@@ -39,7 +39,7 @@ class NotReplicated(redis.RedisError):
     """No replica has confirmed a change. The primary may have made it all the same."""
 
 
-class _ReplicaWaits:
+class ReplicaWaits:
     """The commands that wait for the replicas."""
 
     def __init__(self) -> None:
@@ -78,7 +78,7 @@ class ReplicatedRedis(redis.Redis):
 
     def __init__(self, **options: Any) -> None:
         super().__init__(**options)
-        self._waits = _ReplicaWaits()
+        self._waits = ReplicaWaits()
 
     def parse_response(self, connection: Any, command_name: str, **options: Any) -> Any:
         try:
@@ -115,7 +115,7 @@ class AsyncReplicatedRedis(redis.asyncio.Redis):
 
     def __init__(self, **options: Any) -> None:
         super().__init__(**options)
-        self._waits = _ReplicaWaits()
+        self._waits = ReplicaWaits()
 
     async def parse_response(self, connection: Any, command_name: str | bytes, **options: Any) -> Any:
         try:

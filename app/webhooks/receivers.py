@@ -58,7 +58,7 @@ def _build_request_head(address: SplitResult, headers: Mapping[str, str], length
 
 
 @cache
-def _create_tls_context() -> ssl.SSLContext:
+def create_tls_context() -> ssl.SSLContext:
     return ssl.create_default_context()
 
 
@@ -66,7 +66,7 @@ async def _send_request(host: str, request: bytes) -> int:
     reader, writer = await asyncio.open_connection(
         host,
         WEBHOOK_PORT,
-        ssl=_create_tls_context(),
+        ssl=create_tls_context(),
         server_hostname=host.removesuffix("."),
         happy_eyeballs_delay=_NEXT_ADDRESS_SECONDS,
     )

@@ -20,15 +20,15 @@ from eco2._project.stack_file import CLUSTER, PROMETHEUS, TOPOLOGY, find_stack_f
 # Users import this module by its former name, and may have their own package named `infra`.
 if TYPE_CHECKING:
     from infra.config.keys import defaults
-    from infra.library.kubernetes.manifests import PROJECT_ROOT, Manifest, ManifestError, _find_project_root, digest
+    from infra.library.kubernetes.manifests import PROJECT_ROOT, Manifest, ManifestError, digest, find_project_root
 else:
     from eco2.infra.config.keys import defaults
     from eco2.infra.library.kubernetes.manifests import (
         PROJECT_ROOT,
         Manifest,
         ManifestError,
-        _find_project_root,
         digest,
+        find_project_root,
     )
 
 PINNED_KEYS = (CLUSTER, TOPOLOGY, PROMETHEUS)
@@ -87,7 +87,7 @@ def main() -> None:
     command.add_argument("--stack", required=True)
     stack = parser.parse_args().stack
     try:
-        checksums = pin(stack, _find_project_root())
+        checksums = pin(stack, find_project_root())
     except (ManifestError, OSError) as error:
         sys.exit(str(error))
     sys.stdout.writelines(f"{key}: {checksum}\n" for key, checksum in checksums.items())

@@ -15,7 +15,7 @@ class Availability(Group):
     high: Annotated[bool, Key("highAvailability")] = False
     worker_surge: Annotated[bool, Key("workerSurge")] = True
 
-    def _with_minimum_replicas(self, group: Group) -> Group:
+    def with_minimum_replicas(self, group: Group) -> Group:
         """Returns the group with at least two replicas if high availability is on."""
         if self.high and isinstance(group, Replicated) and group.replicas < _MIN_PODS:
             return replace(group, replicas=_MIN_PODS)

@@ -21,19 +21,19 @@ def _check_if_set(check: Check) -> Check:
 class Backups(Group):
     """A restore uses the same S3 service and credentials as the backups."""
 
-    url: Annotated[str, Key("backupUrl", _check_if_set(backups._check_url))] = ""
-    endpoint: Annotated[str, Key("backupEndpoint", backups._check_endpoint)] = ""
+    url: Annotated[str, Key("backupUrl", _check_if_set(backups.check_url))] = ""
+    endpoint: Annotated[str, Key("backupEndpoint", backups.check_endpoint)] = ""
     access_key_id: Annotated[str, Key("backupAccessKeyId", check_api_key)] = field(default="", repr=False)
     secret_access_key: Annotated[str, Key("backupSecretAccessKey", check_api_key, is_secret=True)] = field(
         default="", repr=False
     )
-    role_arn: Annotated[str, Key("backupRoleArn", backups._check_role)] = ""
+    role_arn: Annotated[str, Key("backupRoleArn", backups.check_role)] = ""
     address_ranges: Annotated[str, Key("backupCidrs", cidrs)] = ANYWHERE
-    schedule: Annotated[str, Key("backupSchedule", backups._check_schedule)] = cast(str, backups.Backups.schedule)
+    schedule: Annotated[str, Key("backupSchedule", backups.check_schedule)] = cast(str, backups.Backups.schedule)
     retention_days: Annotated[int, Key("backupRetentionDays", at_least(1))] = cast(int, backups.Backups.retention_days)
     max_age_hours: Annotated[int, Key("backupMaxAgeHours", at_least(1))] = cast(int, backups.Backups.max_age_hours)
-    restore_url: Annotated[str, Key("restoreUrl", _check_if_set(backups._check_url))] = ""
-    restore_time: Annotated[str, Key("restoreTime", _check_if_set(backups._format_utc))] = ""
+    restore_url: Annotated[str, Key("restoreUrl", _check_if_set(backups.check_url))] = ""
+    restore_time: Annotated[str, Key("restoreTime", _check_if_set(backups.format_utc))] = ""
     by_aws: Annotated[bool, Key("awsBackups")] = False
 
     def __post_init__(self) -> None:
@@ -64,7 +64,7 @@ class Backups(Group):
     def _is_enabled(self) -> bool:
         return bool(self.url) or self.by_aws
 
-    def _scheduled_backups(self, aws_url: pulumi.Input[str] = "") -> backups.Backups | None:
+    def scheduled_backups(self, aws_url: pulumi.Input[str] = "") -> backups.Backups | None:
         """``aws_url`` is the bucket that ``awsBackups`` creates if ``backupUrl`` names none."""
         if not self._is_enabled:
             return None

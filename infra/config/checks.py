@@ -3,9 +3,8 @@
 import re
 from collections.abc import Mapping
 
-from ..library.checks import _PASSWORD, SettingsError
+from ..library.checks import PASSWORD, SettingsError
 
-PASSWORD = _PASSWORD
 STORE_PASSWORD_LENGTH = 128
 
 

@@ -64,7 +64,7 @@ class Operators(Group, cluster.Operators):
     topology_manifest: Annotated[str, Key("topologyOperatorManifest")]
     topology_sha256: Annotated[str, Key("topologyOperatorManifestSha256")]
     topology_webhooks: Annotated[bool, Key("topologyWebhooks")]
-    topology_version: Annotated[str, Key("topologyOperatorVersion", cluster._check_version)] = ""
+    topology_version: Annotated[str, Key("topologyOperatorVersion", cluster.check_version)] = ""
     postgres_manifest: Annotated[str, Key("postgresOperatorManifest")] = cluster.Operators.postgres_manifest
     postgres_sha256: Annotated[str, Key("postgresOperatorManifestSha256")] = ""
 
@@ -181,7 +181,7 @@ def cluster_from_config() -> cluster.Cluster:
     return cluster.Cluster(
         images=cluster.Images(**_read_values(_IMAGE_KEYS)),
         operators=cluster.Operators(**_read_values(_OPERATOR_KEYS)),
-        dns=_dns_servers(**_read_values(_DNS_KEYS)),
+        dns=parse_dns_servers(**_read_values(_DNS_KEYS)),
         **values,
     )
 
@@ -197,7 +197,7 @@ def _read_values(keys: _Keys) -> dict[str, Any]:
     return values
 
 
-def _dns_servers(dns_pods: str = "", dns_cidrs: str = "", dns_ports: str = "") -> DnsServers:
+def parse_dns_servers(dns_pods: str = "", dns_cidrs: str = "", dns_ports: str = "") -> DnsServers:
     labelled = labelled_pods("dnsPods", dns_pods) if dns_pods else ()
     pods = [Pods(namespace, text, ((label, text),)) for namespace, label, text in labelled] or KUBE_DNS.peers
     outside = [Addresses(cidrs("dnsCidrs", dns_cidrs))] if dns_cidrs else []

@@ -9,7 +9,7 @@ from ..library._program import has_engine
 from ..library._state import create_state_reader, decode_outputs
 from ..library.checks import SettingsError
 from .gateway import Gateway
-from .network import _LOAD_BALANCER
+from .network import LOAD_BALANCER
 from .services import Api
 
 SERVICE_RESOURCE = "kubernetes:core/v1:Service"
@@ -27,7 +27,7 @@ def check_exposure(api: Api, gateway: Gateway | None, *, is_internal: bool) -> N
     Only an internal load balancer counts as out of the internet's reach. Source ranges do not, even private ones: some
     load balancers ignore them, and the pods then see only the addresses of the nodes.
     """
-    if api.service_type != _LOAD_BALANCER:
+    if api.service_type != LOAD_BALANCER:
         return
     if gateway is None:
         raise SettingsError(
@@ -72,7 +72,7 @@ def check_load_balancer_is_kept(service_type: str, services: Iterable[Mapping[st
 def _is_load_balancer_of_api(service: Mapping[str, Any]) -> bool:
     metadata = service.get("metadata", {})
     is_api = (metadata.get("namespace"), metadata.get("name")) == ("scan", "scan-api")
-    return is_api and service.get("spec", {}).get("type") == _LOAD_BALANCER
+    return is_api and service.get("spec", {}).get("type") == LOAD_BALANCER
 
 
 def check_deployed_load_balancer(api: Api) -> None:

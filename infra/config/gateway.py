@@ -8,37 +8,38 @@ from urllib.parse import urlsplit
 
 from .._app import ANY_HOST, Hosts, normalize_hosts, normalize_origins
 from ..library.checks import SettingsError, one_of
+from ..library.kubernetes.flows import SERVICE_HOST
 from .keys import Key
-from .network import _LOAD_BALANCER, SERVICE_HOST, _check_optional_cidrs, _client_ranges
-from .services import _AWS_ANNOTATION, _AWS_CONTROLLER, Api, Replicated
+from .network import LOAD_BALANCER, check_optional_cidrs, client_ranges
+from .services import AWS_ANNOTATION, AWS_CONTROLLER, Api, Replicated
 
 SECRET_PARTS = {"d", "k"}
 """The parameters that only private and symmetric keys have (RFC 7518, section 6)."""
 
-_AWS_CLASSES = (_AWS_CONTROLLER, "eks.amazonaws.com/nlb")
+_AWS_CLASSES = (AWS_CONTROLLER, "eks.amazonaws.com/nlb")
 _AWS_HOSTS = ("*.amazonaws.com", "*.amazonaws.com.cn")
 """A load balancer's hostname is unknown until it exists. Only AWS controls the addresses of these names."""
-_INTERNAL_ANNOTATIONS = {
+INTERNAL_ANNOTATIONS = {
     "networking.gke.io/load-balancer-type": "Internal",
     "cloud.google.com/load-balancer-type": "Internal",
     "service.beta.kubernetes.io/azure-load-balancer-internal": "true",
 }
 
 
-def _has_internal_load_balancer(api: Api, *, on_aws: bool) -> bool:
+def has_internal_load_balancer(api: Api, *, on_aws: bool) -> bool:
     """Returns whether the settings request an internal load balancer. The policy require-tokens must agree.
 
     Other clouds ignore the AWS annotations, and the controller of Classic Load Balancers ignores ``scheme``.
     """
-    if api.service_type != _LOAD_BALANCER:
+    if api.service_type != LOAD_BALANCER:
         return False
-    scheme = api.annotations.get(f"{_AWS_ANNOTATION}scheme", api.scheme)
-    is_marked = api.annotations.get(f"{_AWS_ANNOTATION}internal", json.dumps(api.scheme == "internal")) == "true"
+    scheme = api.annotations.get(f"{AWS_ANNOTATION}scheme", api.scheme)
+    is_marked = api.annotations.get(f"{AWS_ANNOTATION}internal", json.dumps(api.scheme == "internal")) == "true"
     if api.load_balancer_class in _AWS_CLASSES:
         return scheme == "internal" if scheme else is_marked
     if on_aws:
         return is_marked and scheme != "internet-facing"
-    return any(api.annotations.get(name) == value for name, value in _INTERNAL_ANNOTATIONS.items())
+    return any(api.annotations.get(name) == value for name, value in INTERNAL_ANNOTATIONS.items())
 
 
 def check_keys_address(name: str, address: str) -> None:
@@ -103,23 +104,23 @@ class Gateway(Replicated):
     tls_secret: Annotated[str, Key("gatewayTlsSecret", _check_secret_name)] = ""
     allowed_hosts: Annotated[str, Key("allowedHosts", _check_hosts)] = ""
     """A comma-separated list."""
-    client_cidrs: Annotated[str, Key("clientCidrs", _check_optional_cidrs)] = ""
+    client_cidrs: Annotated[str, Key("clientCidrs", check_optional_cidrs)] = ""
     service_type: Annotated[str, Key("apiServiceType")] = ""
     api_url: Annotated[str, Key("apiUrl")] = ""
 
     @property
-    def _client_ranges(self) -> tuple[str, ...]:
-        return _client_ranges(self.client_cidrs, self.service_type, has_issuer=bool(self.issuer))
+    def client_ranges(self) -> tuple[str, ...]:
+        return client_ranges(self.client_cidrs, self.service_type, has_issuer=bool(self.issuer))
 
-    def _list_hosts(self, service: str, namespace: str) -> Hosts:
+    def list_hosts(self, service: str, namespace: str) -> Hosts:
         """Returns the hosts to serve without an issuer: the user's own, and those that admitted clients need."""
         names = [*self.allowed_hosts.split(","), urlsplit(self.api_url).hostname or ""]
-        if self._client_ranges:
+        if self.client_ranges:
             names += [service, *(f"{service}.{namespace}{end}" for end in ("", ".svc", ".svc.cluster.local"))]
-        if self.service_type == _LOAD_BALANCER:
+        if self.service_type == LOAD_BALANCER:
             # An API that is open to everybody gains nothing from a defence against DNS rebinding.
             names += [ANY_HOST] if not self.client_cidrs else _AWS_HOSTS
-        return Hosts(names=normalize_hosts(names), any_address=bool(self._client_ranges), setting="eco2:allowedHosts")
+        return Hosts(names=normalize_hosts(names), any_address=bool(self.client_ranges), setting="eco2:allowedHosts")
 
     def __post_init__(self) -> None:
         super().__post_init__()

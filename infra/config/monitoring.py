@@ -49,7 +49,7 @@ class Alerts(Group):
     replay_seconds: Annotated[int, Key("alertReplaySeconds", at_least(0))]
     runbooks: Annotated[str, Key("alertRunbooks")]
 
-    def _with_default_thresholds(self, threads: int) -> "Alerts":
+    def with_default_thresholds(self, threads: int) -> "Alerts":
         """Fills in the thresholds. At full load, each thread holds a message, and the other consumers hold more."""
         return replace(
             self,

@@ -6,13 +6,12 @@ from ipaddress import IPv4Network, ip_network
 from typing import Annotated
 
 from ..library.checks import SettingsError, at_least
-from ..library.kubernetes.flows import _SERVICE_HOST, ANYWHERE
+from ..library.kubernetes.flows import ANYWHERE
 from .keys import Group, Key
 
 _PRIVATE = "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10"
-_CLUSTER_IP, _LOAD_BALANCER = "ClusterIP", "LoadBalancer"
+CLUSTER_IP, LOAD_BALANCER = "ClusterIP", "LoadBalancer"
 LAST_PORT = 65535
-SERVICE_HOST = _SERVICE_HOST
 LABELLED = re.compile(r"(?P<namespace>[^/=\s]+)/(?P<key>[^=\s]+)=(?P<value>[^=\s]+)")
 
 
@@ -27,22 +26,22 @@ def cidrs(name: str, text: str) -> tuple[str, ...]:
     return ranges
 
 
-def _check_optional_cidrs(name: str, text: str) -> None:
+def check_optional_cidrs(name: str, text: str) -> None:
     if text:
         cidrs(name, text)
 
 
-def _client_ranges(client_cidrs: str, service_type: str, *, has_issuer: bool) -> tuple[str, ...]:
+def client_ranges(client_cidrs: str, service_type: str, *, has_issuer: bool) -> tuple[str, ...]:
     """Returns the ranges that may call the API. Without any, only a port-forward reaches it.
 
     ``check_exposure`` refuses a load balancer that would admit every address without a token by accident.
     """
     if client_cidrs:
         return cidrs("clientCidrs", client_cidrs)
-    return (ANYWHERE,) if has_issuer or service_type == _LOAD_BALANCER else ()
+    return (ANYWHERE,) if has_issuer or service_type == LOAD_BALANCER else ()
 
 
-def _is_private(cidr: str) -> bool:
+def is_private(cidr: str) -> bool:
     network = ip_network(cidr)
     return isinstance(network, IPv4Network) and any(
         network.subnet_of(IPv4Network(cidr)) for cidr in _split_commas(_PRIVATE)
@@ -73,7 +72,7 @@ def _split_commas(text: str) -> tuple[str, ...]:
 class Network(Group):
     """Lists of address ranges are separated by commas."""
 
-    client_cidrs: Annotated[str, Key("clientCidrs", _check_optional_cidrs)]
+    client_cidrs: Annotated[str, Key("clientCidrs", check_optional_cidrs)]
     node_cidrs: Annotated[str, Key("nodeCidrs", cidrs)] = _PRIVATE
     api_service_type: Annotated[str, Key("apiServiceType")] = ""
     gateway_namespace: Annotated[str, Key("gatewayNamespace")]
@@ -81,7 +80,7 @@ class Network(Group):
     kubernetes_api_ports: Annotated[str, Key("kubernetesApiPorts", port_numbers)] = "443,6443"
     webhook_namespace: Annotated[str, Key("webhookNamespace")] = ""
     dns_pods: Annotated[str, Key("dnsPods", labelled_pods)] = "kube-system/k8s-app=kube-dns"
-    dns_cidrs: Annotated[str, Key("dnsCidrs", _check_optional_cidrs)] = ""
+    dns_cidrs: Annotated[str, Key("dnsCidrs", check_optional_cidrs)] = ""
     dns_ports: Annotated[str, Key("dnsPorts", port_numbers)] = "53"
     model_cidrs: Annotated[str, Key("modelCidrs", cidrs)]
     model_pod_port: Annotated[int, Key("modelPodPort", at_least(0))] = 0

@@ -31,7 +31,7 @@ the defaults, some of which `Pulumi.dev.yaml` and `Pulumi.prod.yaml` override.
 
 `make settings` generates this page from [`Pulumi.yaml`](../../Pulumi.yaml).
 """
-_COMMON = (
+COMMON = (
     "appImage",
     "model",
     "modelImage",
@@ -54,7 +54,7 @@ _MANUAL_PAGE = re.compile(r"docs/([\w/-]+\.md)")
 def page(project: str) -> str:
     """Returns the Markdown page for the text of a Pulumi.yaml."""
     declared = yaml.safe_load(project)["config"]
-    groups = [("common settings", _COMMON), *((title, _KEY.findall(keys)) for title, keys in _GROUP.findall(project))]
+    groups = [("common settings", COMMON), *((title, _KEY.findall(keys)) for title, keys in _GROUP.findall(project))]
     return HEAD + "".join(_format_settings_table(title, names, declared) for title, names in groups)
 
 

@@ -54,7 +54,7 @@ class Move(Group):
         return self.direction == _BACK
 
 
-def _check_stores(move: Move, backups: Backups, *, is_high: bool, has_own_postgres: bool) -> None:
+def check_stores(move: Move, backups: Backups, *, is_high: bool, has_own_postgres: bool) -> None:
     """Raises ``SettingsError`` for a move or for backups that this stack cannot make."""
     if move.direction and move.is_forward != is_high:
         raise SettingsError(

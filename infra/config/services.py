@@ -12,7 +12,7 @@ from ..library.checks import SettingsError, at_least, one_of
 from ..library.kubernetes.resources import quantity
 from .checks import check_api_key, check_password
 from .keys import Group, Key
-from .network import _CLUSTER_IP, _LOAD_BALANCER, _check_optional_cidrs, cidrs
+from .network import CLUSTER_IP, LOAD_BALANCER, check_optional_cidrs, cidrs
 from .resources import Component
 
 FIXED, HPA, KEDA = "none", "hpa", "keda"
@@ -52,13 +52,13 @@ class Autoscaled(Replicated):
         return None if self.scaling == FIXED else self.max_replicas
 
 
-_AWS_ANNOTATION = "service.beta.kubernetes.io/aws-load-balancer-"
-_AWS_CONTROLLER = "service.k8s.aws/nlb"
+AWS_ANNOTATION = "service.beta.kubernetes.io/aws-load-balancer-"
+AWS_CONTROLLER = "service.k8s.aws/nlb"
 _ANNOTATION_NAME = re.compile(r"([a-z0-9][a-z0-9.-]{0,252}/)?[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?")
 _HAVE_SETTINGS = {
     "service.beta.kubernetes.io/load-balancer-source-ranges": "clientCidrs",
-    f"{_AWS_ANNOTATION}ssl-cert": "apiCertificateArn",
-    f"{_AWS_ANNOTATION}ssl-ports": "apiCertificateArn",
+    f"{AWS_ANNOTATION}ssl-cert": "apiCertificateArn",
+    f"{AWS_ANNOTATION}ssl-ports": "apiCertificateArn",
 }
 """Annotations that must come from settings, because the stack's warnings and outputs depend on those settings."""
 
@@ -94,13 +94,13 @@ class Api(Autoscaled):
 
     component = "api"
     scaling: Annotated[str, Key("apiScaling", one_of(FIXED, HPA))]
-    service_type: Annotated[str, Key("apiServiceType", one_of("", _CLUSTER_IP, _LOAD_BALANCER))]
+    service_type: Annotated[str, Key("apiServiceType", one_of("", CLUSTER_IP, LOAD_BALANCER))]
     """Empty means ClusterIP, without the user's consent to removing a load balancer."""
     outbox_max_entries: Annotated[int, Key("outboxMaxEntries", at_least(1))]
     state_ttl_seconds: Annotated[int, Key("stateTtlSeconds", at_least(60))]
     user_open_scans: Annotated[int, Key("userOpenScans", at_least(0))] = 0
     user_scans_per_day: Annotated[int, Key("userScansPerDay", at_least(0))] = 0
-    client_cidrs: Annotated[str, Key("clientCidrs", _check_optional_cidrs)] = ""
+    client_cidrs: Annotated[str, Key("clientCidrs", check_optional_cidrs)] = ""
     allows_anonymous: Annotated[bool, Key("apiAllowAnonymous")] = False
     allows_plain_http: Annotated[bool, Key("apiAllowPlainHttp")] = False
     url: Annotated[str, Key("apiUrl", _check_url)] = ""
@@ -114,20 +114,20 @@ class Api(Autoscaled):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        if self.certificate_arn and self.service_type != _LOAD_BALANCER:
+        if self.certificate_arn and self.service_type != LOAD_BALANCER:
             raise SettingsError(
                 "apiCertificateArn needs apiServiceType LoadBalancer: the load balancer terminates TLS. Without a "
                 "load balancer, use gatewayTlsSecret."
             )
-        if self._has_ip_targets and self.load_balancer_class != _AWS_CONTROLLER:
+        if self.has_ip_targets and self.load_balancer_class != AWS_CONTROLLER:
             raise SettingsError(
-                f"apiLoadBalancerTargets ip needs apiLoadBalancerClass {_AWS_CONTROLLER} (got "
+                f"apiLoadBalancerTargets ip needs apiLoadBalancerClass {AWS_CONTROLLER} (got "
                 f"{self.load_balancer_class!r}). Set that class, or unset apiLoadBalancerTargets."
             )
 
     @property
-    def _has_ip_targets(self) -> bool:
-        return self.targets == "ip" and self.service_type == _LOAD_BALANCER
+    def has_ip_targets(self) -> bool:
+        return self.targets == "ip" and self.service_type == LOAD_BALANCER
 
     @property
     def annotations(self) -> dict[str, str]:

@@ -23,12 +23,12 @@ from .backups import Backups
 from .checks import check_digests, check_password
 from .cluster import CONFIG_NAMESPACE, REQUIRED, Images, Operators, Rabbitmq, Storage
 from .exposure import check_deployed_load_balancer, check_exposure
-from .gateway import Gateway, _has_internal_load_balancer
+from .gateway import Gateway, has_internal_load_balancer
 from .kafka import EventsWorker, Kafka, KafkaConnect
 from .keys import Group, Key, declarations
 from .monitoring import Alerts, Monitoring
-from .network import _LOAD_BALANCER, Network, _is_private, cidrs
-from .postgres import Move, PostgresOperator, _check_stores
+from .network import LOAD_BALANCER, Network, cidrs, is_private
+from .postgres import Move, PostgresOperator, check_stores
 from .resources import Component
 from .services import (
     Api,
@@ -133,10 +133,10 @@ class Settings:
 
     def __post_init__(self) -> None:
         threads = (self.worker.most_replicas or self.worker.replicas) * self.worker.concurrency
-        object.__setattr__(self, "alerts", self.alerts._with_default_thresholds(threads))
+        object.__setattr__(self, "alerts", self.alerts.with_default_thresholds(threads))
         self._check_gateway_settings()
-        check_exposure(self.api, self.own_gateway, is_internal=self._has_internal_load_balancer)
-        _check_stores(self.move, self.backups, is_high=self.availability.high, has_own_postgres=self._has_own_postgres)
+        check_exposure(self.api, self.own_gateway, is_internal=self.has_internal_load_balancer)
+        check_stores(self.move, self.backups, is_high=self.availability.high, has_own_postgres=self.has_own_postgres)
         if self.backups.by_aws and not self.aws.cluster_name:
             raise SettingsError(
                 "awsBackups needs awsClusterName. Outside of EKS, unset it and use backupUrl with keys."
@@ -169,11 +169,11 @@ class Settings:
                     f"{key} is for the stack's own gateway, but gatewayNamespace replaces that gateway. "
                     f"Unset gatewayNamespace, or unset {key} and configure the cluster's gateway instead."
                 )
-        if self._has_tls and self.api.url.startswith("http://"):
+        if self.has_tls and self.api.url.startswith("http://"):
             raise SettingsError(f"apiUrl must start with https://: the API serves only HTTPS (got {self.api.url!r}).")
 
     @property
-    def _has_tls(self) -> bool:
+    def has_tls(self) -> bool:
         return bool(self.gateway.tls_secret or self.api.certificate_arn)
 
     @property
@@ -182,38 +182,38 @@ class Settings:
         return None if self.network.gateway_namespace else self.gateway
 
     @property
-    def _has_own_redis(self) -> bool:
+    def has_own_redis(self) -> bool:
         return not self.aws.elasticache_node_type
 
     @property
-    def _has_sentinels(self) -> bool:
-        return self.availability.high and self._has_own_redis
+    def has_sentinels(self) -> bool:
+        return self.availability.high and self.has_own_redis
 
     @property
-    def _has_own_postgres(self) -> bool:
+    def has_own_postgres(self) -> bool:
         return not (self.aws.rds_instance_class or self.postgres.host)
 
     @property
-    def _has_replicated_postgres(self) -> bool:
-        return self.availability.high and self._has_own_postgres
+    def has_replicated_postgres(self) -> bool:
+        return self.availability.high and self.has_own_postgres
 
     @property
-    def _installs_postgres_operator(self) -> bool:
-        return self._has_replicated_postgres and self.postgres_operator.is_own
+    def installs_postgres_operator(self) -> bool:
+        return self.has_replicated_postgres and self.postgres_operator.is_own
 
     @property
-    def _has_internal_load_balancer(self) -> bool:
-        return _has_internal_load_balancer(self.api, on_aws=bool(self.aws.cluster_name))
+    def has_internal_load_balancer(self) -> bool:
+        return has_internal_load_balancer(self.api, on_aws=bool(self.aws.cluster_name))
 
     def images_run(self) -> dict[str, str]:
         elsewhere = {"nginxImage"}
-        if not self._has_own_redis:
+        if not self.has_own_redis:
             elsewhere |= {"redisImage", "redisExporterImage"}
-        if not self._has_own_postgres or (self.availability.high and not self.move.is_forward):
+        if not self.has_own_postgres or (self.availability.high and not self.move.is_forward):
             elsewhere |= {"postgresImage", "postgresExporterImage"}
-        if not self._has_replicated_postgres:
+        if not self.has_replicated_postgres:
             elsewhere.add("postgresClusterImage")
-        if not self._installs_postgres_operator:
+        if not self.installs_postgres_operator:
             elsewhere.add("postgresOperatorImage")
         if self.rabbitmq.existing:
             elsewhere.add("rabbitmqImage")
@@ -244,7 +244,7 @@ def read_all() -> Settings:
     """Reads all groups of settings, without the checks of a running program. Raises ``SettingsError``."""
     availability = read(Availability)
     read_groups: dict[str, Any] = {
-        name: availability._with_minimum_replicas(read(group)) for name, group in groups().items()
+        name: availability.with_minimum_replicas(read(group)) for name, group in groups().items()
     }
     settings = Settings(**read_groups)
     check_deployed_load_balancer(settings.api)
@@ -255,7 +255,7 @@ def read_all() -> Settings:
 
 def _availability_warnings(settings: Settings) -> Iterator[str]:
     """Yields warnings about single points of failure."""
-    stores = {"Redis": settings._has_own_redis, "PostgreSQL": settings._has_own_postgres}
+    stores = {"Redis": settings.has_own_redis, "PostgreSQL": settings.has_own_postgres}
     single = " and ".join(name for name, is_own in stores.items() if is_own)
     if single and settings.availability.production and not settings.availability.high:
         yield (
@@ -268,10 +268,10 @@ def _availability_warnings(settings: Settings) -> Iterator[str]:
 
 def _load_balancer_warnings(settings: Settings) -> Iterator[str]:
     api = settings.api
-    if api.service_type != _LOAD_BALANCER or not api.client_cidrs:
+    if api.service_type != LOAD_BALANCER or not api.client_cidrs:
         return
     may_be_internal = api.scheme == "internal" or api.annotations
-    if not may_be_internal and all(_is_private(cidr) for cidr in cidrs("clientCidrs", api.client_cidrs)):
+    if not may_be_internal and all(is_private(cidr) for cidr in cidrs("clientCidrs", api.client_cidrs)):
         yield _ONLY_PRIVATE_CLIENTS
 
 

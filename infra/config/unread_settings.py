@@ -16,7 +16,7 @@ import yaml
 from ..library._rollback import REPLACED_IMAGES, ROLLED_BACK_AT, ROLLED_BACK_TO
 from ..library._yaml import SafeLoader
 from ..library.checks import SettingsError
-from ..library.kubernetes.manifests import _find_project_root
+from ..library.kubernetes.manifests import find_project_root
 from .keys import declarations
 
 _PROJECT = "eco2"
@@ -49,7 +49,7 @@ _OPENS_NAMESPACE = re.compile(r"""Config\((name=)?["']eco2["']""")
 def refuse_unread_settings(read_names: Collection[str]) -> None:
     """Checks the running program's settings, of which Eco² reads ``read_names``. Raises ``SettingsError``."""
     given = {**pulumi.runtime.get_config_env(), **pulumi.runtime.config.CONFIG.get()}
-    root = _find_project_root()
+    root = find_project_root()
     stack = pulumi.get_stack()
     project = _read_yaml(root / "Pulumi.yaml")
     file = root / project.get("stackConfigDir", ".") / f"Pulumi.{stack}.yaml"

@@ -8,7 +8,7 @@ import pulumi
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from ._program import current_program
-from .kubernetes._live_checks import _is_labelled
+from .kubernetes._live_checks import is_labelled
 from .kubernetes._providers import provider_of
 
 Named = tuple[str, pulumi.ResourceOptions]
@@ -70,7 +70,7 @@ def _may_be_replaced_on_change(child: pulumi.ResourceTransformationArgs) -> bool
     """Generated passwords ignore changes, so they stay protected. The program can restore all other contents."""
     setting = _MUTABLE_SETTINGS.get(child.type_)
     metadata = child.props.get("metadata")
-    if not setting or not isinstance(metadata, ObjectMetaArgs) or not _is_labelled(metadata):
+    if not setting or not isinstance(metadata, ObjectMetaArgs) or not is_labelled(metadata):
         return False
     is_mutable = not provider_of(child.opts) and pulumi.runtime.get_config(setting) == "true"
     return not is_mutable and "data" not in (child.opts.ignore_changes or ())

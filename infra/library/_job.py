@@ -12,7 +12,7 @@ from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 from ._inputs import InputMap
 from ._rollback import ROLLED_BACK_AT, ROLLED_BACK_TO
 from .kubernetes.labels import labels, metadata_of
-from .kubernetes.workload import PodArgs, _node_group_label, app_container, app_pod_spec, own_account
+from .kubernetes.workload import PodArgs, app_container, app_pod_spec, node_group_label, own_account
 
 RETRIES = 4
 """Kubernetes waits 10 s to 80 s between attempts, which outlasts a restart of the database."""
@@ -26,7 +26,7 @@ REPLACED_IF_FAILED = {"pulumi.com/replaceUnready": "true"}
 NO_SIDECAR = {"sidecar.istio.io/inject": "false"}
 """A sidecar would outlive the main container, so the Job would never finish."""
 
-_SKIP = ["python", "-c", f"print('Skipped, because the setting {ROLLED_BACK_TO} names this image.')"]
+SKIP = ["python", "-c", f"print('Skipped, because the setting {ROLLED_BACK_TO} names this image.')"]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -89,11 +89,11 @@ def job_spec(name: str, args: JobArgs) -> batch.JobSpecArgs:
     container = app_container(name, args)
     if args.skipped_image:
         values = pulumi.Output.all(image=args.image, skipped=args.skipped_image, command=container.command)
-        container.command = values.apply(lambda own: _SKIP if own["image"] == own["skipped"] else own["command"])
+        container.command = values.apply(lambda own: SKIP if own["image"] == own["skipped"] else own["command"])
     spec = app_pod_spec(name, args, container)
     # Unlike OnFailure, Never keeps the pod and the log of each failed attempt.
     spec.restart_policy = "Never"
-    job_labels = {**labels(args.application, name), **_node_group_label(args), **NO_SIDECAR}
+    job_labels = {**labels(args.application, name), **node_group_label(args), **NO_SIDECAR}
     return batch.JobSpecArgs(
         backoff_limit=args.retries,
         active_deadline_seconds=args.deadline_seconds,

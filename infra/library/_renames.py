@@ -13,7 +13,7 @@ import pulumi
 from ._errors import SettingsError
 from ._program import current_program, has_engine
 from ._state import create_state_reader
-from .checks import _DNS_LABEL
+from .checks import DNS_LABEL
 
 _BLOCKING_SECONDS = 5
 
@@ -43,7 +43,7 @@ def _list_alias_names(opts: pulumi.ResourceOptions | None) -> list[str]:
         for alias in (opts and opts.aliases) or ()
         if isinstance(alias, str | pulumi.Alias)
     ]
-    return [name for name in names if isinstance(name, str) and _DNS_LABEL.fullmatch(name)]
+    return [name for name in names if isinstance(name, str) and DNS_LABEL.fullmatch(name)]
 
 
 def _find_deployed_name(urns: list[str], type_: str, parent: str, candidates: list[str]) -> str | None:

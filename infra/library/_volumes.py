@@ -22,12 +22,12 @@ from .kubernetes.resources import amount
 CLAIM = "PersistentVolumeClaim"
 STATEFUL_SET = "StatefulSet"
 PROMETHEUS = "Prometheus"
-_CLAIM_SPECS = {
+CLAIM_SPECS = {
     CLAIM: "spec",
     STATEFUL_SET: "spec.volumeClaimTemplates[0].spec",
     PROMETHEUS: "spec.storage.volumeClaimTemplate.spec",
 }
-_REQUESTED = "eco2.dev/volume"
+REQUESTED = "eco2.dev/volume"
 _PATHS = {"size": "resources.requests.storage", "class": "storageClassName", "access": "accessModes[0]"}
 """The keys of the annotation, and their paths in a claim's spec."""
 
@@ -36,12 +36,12 @@ def request_annotation(
     size: pulumi.Input[str], storage_class: pulumi.Input[str], access: str = "ReadWriteOnce"
 ) -> dict[str, pulumi.Input[str]]:
     """Returns the annotation that an object with ``options_with_volume_checks`` needs."""
-    return {_REQUESTED: pulumi.Output.json_dumps({"size": size, "class": storage_class or None, "access": access})}
+    return {REQUESTED: pulumi.Output.json_dumps({"size": size, "class": storage_class or None, "access": access})}
 
 
 def options_with_volume_checks(kind: str, opts: pulumi.ResourceOptions, *, protect: bool) -> pulumi.ResourceOptions:
     """Returns the options of a claim, or of an object with a claim template."""
-    immutable = ["spec.storageClassName", "spec.accessModes"] if kind == CLAIM else [_CLAIM_SPECS[kind]]
+    immutable = ["spec.storageClassName", "spec.accessModes"] if kind == CLAIM else [CLAIM_SPECS[kind]]
     hooks = create_before_update_hook("eco2-volume", _check_volume_change)
     return pulumi.ResourceOptions.merge(
         opts, pulumi.ResourceOptions(ignore_changes=immutable, hooks=hooks, protect=protect or None)
@@ -56,12 +56,12 @@ def _check_volume_change(old: Inputs, new: Inputs) -> None:
 
 def _requested_volume(inputs: Inputs) -> Inputs:
     """Returns the requested values. The states of earlier releases have them only in the spec."""
-    annotation = inputs["metadata"].get("annotations", {}).get(_REQUESTED)
+    annotation = inputs["metadata"].get("annotations", {}).get(REQUESTED)
     if contains_unknowns(annotation):
         return dict.fromkeys(_PATHS, annotation)
     if annotation:
         return dict(json.loads(annotation))
-    return {key: get_value_at_path(inputs, f"{_CLAIM_SPECS[inputs['kind']]}.{path}") for key, path in _PATHS.items()}
+    return {key: get_value_at_path(inputs, f"{CLAIM_SPECS[inputs['kind']]}.{path}") for key, path in _PATHS.items()}
 
 
 def expand_claims(

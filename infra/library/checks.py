@@ -11,10 +11,10 @@ from ._errors import SettingsError as SettingsError
 from ._inputs import when_known
 
 DIGEST = re.compile(r"[^@\s]+@sha256:[0-9a-f]{64}")
-_PASSWORD = re.compile(r"[A-Za-z0-9._~+/=-]{16,}")
+PASSWORD = re.compile(r"[A-Za-z0-9._~+/=-]{16,}")
 """Matches passwords that need no quoting in a configuration file and are too long to guess from a digest."""
-_DNS_LABEL = re.compile(r"[a-z]([a-z0-9-]*[a-z0-9])?")
-_FIXED_VERSION = (
+DNS_LABEL = re.compile(r"[a-z]([a-z0-9-]*[a-z0-9])?")
+FIXED_VERSION = (
     "a tag other than latest, or a digest: otherwise nodes can run different versions, and you cannot roll back."
 )
 
@@ -43,14 +43,14 @@ def one_of(*allowed: str) -> Check:
 @when_known
 def check_name(name: str, value: object, longest: int = 63) -> None:
     """Requires a name that is valid for every kind of Kubernetes object. ``longest`` leaves room for suffixes."""
-    if not isinstance(value, str) or len(value) > longest or _DNS_LABEL.fullmatch(value) is None:
+    if not isinstance(value, str) or len(value) > longest or DNS_LABEL.fullmatch(value) is None:
         raise SettingsError(
             f"{name} must be at most {longest} lowercase letters, digits and hyphens, begin with a letter, and not "
             f"end with a hyphen (got {value!r})."
         )
 
 
-def _as_tuple(name: str, values: Sequence[pulumi.Input[str]]) -> tuple[pulumi.Input[str], ...]:
+def as_tuple(name: str, values: Sequence[pulumi.Input[str]]) -> tuple[pulumi.Input[str], ...]:
     """Returns the values as a tuple. Rejects a single string, which Python would treat as a list of letters."""
     if isinstance(values, str):
         raise SettingsError(f"{name} must be a list, such as [{values!r}].")
@@ -60,16 +60,16 @@ def _as_tuple(name: str, values: Sequence[pulumi.Input[str]]) -> tuple[pulumi.In
 @when_known
 def check_image(name: str, image: str) -> None:
     """Requires a fixed tag or a digest. An empty string is valid: it selects the image in the operator's manifest."""
-    if _is_floating(image):
-        raise SettingsError(f"{name} {image!r} needs {_FIXED_VERSION}")
-    _check_digest(name, image)
+    if is_floating(image):
+        raise SettingsError(f"{name} {image!r} needs {FIXED_VERSION}")
+    check_digest(name, image)
 
 
-def _is_floating(image: str) -> bool:
+def is_floating(image: str) -> bool:
     return bool(image) and "@" not in image and image.rpartition("/")[2].partition(":")[2] in ("", "latest")
 
 
-def _check_digest(name: str, image: str) -> None:
+def check_digest(name: str, image: str) -> None:
     if "@" in image and DIGEST.fullmatch(image) is None:
         raise SettingsError(f"{name} {image!r} needs a whole digest after its @: sha256: and 64 characters 0-9 a-f.")
 

@@ -89,10 +89,10 @@ class Operators:
     """The checksum of ``postgres_manifest``. Setting: ``eco2:postgresOperatorManifestSha256``."""
 
     def __post_init__(self) -> None:
-        _check_version("operators.topology_version", self.topology_version)
+        check_version("operators.topology_version", self.topology_version)
 
 
-def _check_version(name: str, version: str) -> None:
+def check_version(name: str, version: str) -> None:
     if version and not re.fullmatch(r"\d+\.\d+\.\d+", version):
         raise SettingsError(f"{name} must be a version such as 1.20.1, or empty (got {version!r}).")
 
@@ -197,25 +197,25 @@ class Cluster(Storage):
         for argument in ("webhook_namespace", "keda_namespace", "prometheus_namespace"):
             if getattr(self, argument):
                 check_name(argument, getattr(self, argument))
-        if not _are_all_valid(_is_cidr, self.api_cidrs):
+        if not are_all_valid(is_cidr, self.api_cidrs):
             raise SettingsError(f"api_cidrs must be a list of ranges such as 10.0.0.0/8 (got {self.api_cidrs!r}).")
-        if not _are_all_valid(_is_port, self.api_ports):
+        if not are_all_valid(is_port, self.api_ports):
             raise SettingsError(f"api_ports must be a list of numbers from 1 to 65535 (got {self.api_ports!r}).")
         for argument in ("prometheus_version", "alertmanager_version"):
             if not re.fullmatch(r"(\d+\.\d+\.\d+)?", getattr(self, argument)):
                 raise SettingsError(f"{argument} must be like 3.5.0 (got {getattr(self, argument)!r}).")
 
 
-def _are_all_valid(is_valid: Callable[[Any], bool], values: Any) -> bool:
+def are_all_valid(is_valid: Callable[[Any], bool], values: Any) -> bool:
     """An empty list is invalid, because it would make a NetworkPolicy allow everything."""
     return not is_plain(values) or (isinstance(values, Iterable) and bool(values) and all(map(is_valid, values)))
 
 
-def _is_port(value: object) -> bool:
+def is_port(value: object) -> bool:
     return value in range(1, 65536)
 
 
-def _is_cidr(value: Any) -> bool:
+def is_cidr(value: Any) -> bool:
     try:
         ip_network(value)
     except (TypeError, ValueError):

@@ -7,8 +7,8 @@ ignores those of the other.
 from ipaddress import ip_network
 
 from .._app import ANSWER_SECONDS, BODY_SECONDS, IDLE_SECONDS
-from ..config.network import _CLUSTER_IP, _LOAD_BALANCER, cidrs
-from ..config.services import _AWS_ANNOTATION, _AWS_CONTROLLER, Api
+from ..config.network import CLUSTER_IP, LOAD_BALANCER, cidrs
+from ..config.services import AWS_ANNOTATION, AWS_CONTROLLER, Api
 from ..library.kubernetes.flows import ANYWHERE
 from ..library.kubernetes.probes import Port
 from ..library.kubernetes.workload import Exposure
@@ -16,7 +16,6 @@ from ..library.kubernetes.workload import Exposure
 NAME = "scan-api"
 HTTP_PORT = 80
 HTTPS_PORT = 443
-AWS_CONTROLLER = _AWS_CONTROLLER
 """The load balancer class of the AWS Load Balancer Controller."""
 DRAIN_SECONDS = BODY_SECONDS + ANSWER_SECONDS
 """The longest that a request can take. Clients resume event streams."""
@@ -34,8 +33,8 @@ def build_service_exposure(
 ) -> Exposure:
     """With TLS, only port 443 is open: on port 80, a client would send its token before it could be redirected."""
     port = HTTPS_PORT if pods_end_tls or api.certificate_arn else HTTP_PORT
-    if api.service_type != _LOAD_BALANCER:
-        return Exposure(port=port, target=target, type=_CLUSTER_IP, annotations=api.annotations)
+    if api.service_type != LOAD_BALANCER:
+        return Exposure(port=port, target=target, type=CLUSTER_IP, annotations=api.annotations)
     aws_annotations = (
         (_connection_annotations() if on_aws else {})
         | _scheme_annotations(api)
@@ -43,14 +42,14 @@ def build_service_exposure(
     )
     if on_aws and high_availability:
         aws_annotations |= _health_check_annotations()
-    if api._has_ip_targets:
+    if api.has_ip_targets:
         # The checks connect to the clients' port, so the NetworkPolicy need not open the one that serves /drain.
         aws_annotations |= _health_check_annotations() | {"nlb-target-type": "ip"}
     return Exposure(
         port=port,
         target=target,
         type=api.service_type,
-        annotations={f"{_AWS_ANNOTATION}{name}": value for name, value in aws_annotations.items()} | api.annotations,
+        annotations={f"{AWS_ANNOTATION}{name}": value for name, value in aws_annotations.items()} | api.annotations,
         source_ranges=_source_ranges(api, on_aws=on_aws),
         load_balancer_class=api.load_balancer_class,
         # Otherwise healthy nodes forward connections to a dead node's pod until Kubernetes marks it unready.
@@ -98,6 +97,6 @@ def _source_ranges(api: Api, *, on_aws: bool) -> tuple[str, ...]:
     ranges = cidrs("clientCidrs", api.client_cidrs or ANYWHERE)
     if ANYWHERE in ranges:
         return ()
-    if on_aws and api.annotations.get(f"{_AWS_ANNOTATION}ip-address-type") != "dualstack":
+    if on_aws and api.annotations.get(f"{AWS_ANNOTATION}ip-address-type") != "dualstack":
         return tuple(cidr for cidr in ranges if ip_network(cidr).version == 4) or ranges
     return ranges

@@ -11,7 +11,7 @@ from ..config.cluster import Images
 from ..config.services import Beat, Replicated
 from ..library.checks import SettingsError
 from ..library.kubernetes.credentials import FINGERPRINT, fingerprint
-from ..library.kubernetes.placement import _fast_eviction_tolerations
+from ..library.kubernetes.placement import fast_eviction_tolerations
 from ..library.kubernetes.probes import METRICS, Port
 from ..library.kubernetes.workload import (
     CONSUMER,
@@ -22,7 +22,7 @@ from ..library.kubernetes.workload import (
     Rollout,
     Workload,
     WorkloadArgs,
-    _worker_rollout,
+    worker_rollout,
 )
 from ._declared import build_mesh_labels
 from .platform import Platform, broker_config_maps, broker_env, log_env, tracing_env
@@ -140,12 +140,12 @@ def service_args(
         lives_on=lives_on,
         replicas=settings.replicas,
         most_replicas=settings.most_replicas,
-        rollout=_worker_rollout(platform.worker_surge) if rollout is REPLACE_ONE else rollout,
+        rollout=worker_rollout(platform.worker_surge) if rollout is REPLACE_ONE else rollout,
         reports_log=True,
         probes=_with_longer_startup(probes) if platform.high_availability else probes,
         resources=settings.resources,
         avoid_domain=platform.avoid_domain,
-        tolerations=_fast_eviction_tolerations() if platform.high_availability and settings.replicas == 1 else (),
+        tolerations=fast_eviction_tolerations() if platform.high_availability and settings.replicas == 1 else (),
         env=[*broker_env(platform, name), *env, *log_env(platform), *(tracing_env(platform) if traced else [])],
         config_maps=broker_config_maps(platform),
         pod_annotations={FINGERPRINT: fingerprint(*secrets, platform.users[name].identity)},

@@ -11,10 +11,10 @@ from typing import cast
 from urllib.parse import urlsplit
 
 from .._app import topology
-from ..config.cluster import Rabbitmq, _dns_servers
+from ..config.cluster import Rabbitmq, parse_dns_servers
 from ..config.gateway import Gateway
 from ..config.kafka import Kafka, addresses
-from ..config.network import _LOAD_BALANCER, SERVICE_HOST, Network, _client_ranges, cidrs, port_numbers
+from ..config.network import LOAD_BALANCER, Network, cidrs, client_ranges, port_numbers
 from ..config.services import Model, Tracing
 from ..library.cluster import Cluster, Operators
 from ..library.kubernetes import operators
@@ -22,6 +22,7 @@ from ..library.kubernetes.flows import (
     ANYWHERE,
     EVERY_NAMESPACE,
     INTERNET,
+    SERVICE_HOST,
     Addresses,
     DnsServers,
     Flow,
@@ -37,7 +38,7 @@ from ..library.rabbitmq.flows import (
     CLUSTER_OPERATOR,
     TO_OTHER_BROKERS,
     TOPOLOGY_OPERATOR,
-    _from_cluster_operator,
+    from_cluster_operator,
     of_brokers,
     of_operators,
     pods_of_brokers,
@@ -54,12 +55,12 @@ from .postgres import server as postgres
 ISTIOD_PORT = 15012
 """Serves certificates and configuration. https://istio.io/latest/docs/ops/deployment/application-requirements/"""
 
-_PODS = {service.name: pods_of(service.namespace, service.namespace, service.name) for service in topology.ALL_SERVICES}
+PODS = {service.name: pods_of(service.namespace, service.namespace, service.name) for service in topology.ALL_SERVICES}
 """The pods of each service. Their application label is the name of their namespace."""
 
 
 def _select_pods(matches: Callable[[topology.Service], bool]) -> tuple[Pods, ...]:
-    return tuple(_PODS[service.name] for service in topology.ALL_SERVICES if matches(service))
+    return tuple(PODS[service.name] for service in topology.ALL_SERVICES if matches(service))
 
 
 def _clients_of(server: topology.Server) -> tuple[Pods, ...]:
@@ -70,27 +71,27 @@ def _without_kafka_clients(clients: Iterable[Pods]) -> tuple[Pods, ...]:
     return tuple(pods for pods in clients if pods not in EVENTS)
 
 
-GATEWAY = _PODS[gateway.SERVICE]
-API = _PODS[scan.API]
-SCAN_WORKER = _PODS[scan.WORKER]
-_BUILTIN_MODEL = _PODS[_builtin_model.SERVICE]
-REWARD_WORKER = _PODS[rewards.WORKER]
-WEBHOOK_WORKER = _PODS[webhooks.WORKER]
-BEAT = _PODS[rewards.BEAT]
-CHARACTER = _PODS[character.SERVICE]
-MIGRATION = _PODS[character.MIGRATION]
-WARM_UP = _PODS[character.WARM_UP]
-SAVERS = tuple(_PODS[saver] for saver in character.SAVERS)
-AUTHZ = _PODS[authz.SERVICE]
+GATEWAY = PODS[gateway.SERVICE]
+API = PODS[scan.API]
+SCAN_WORKER = PODS[scan.WORKER]
+_BUILTIN_MODEL = PODS[_builtin_model.SERVICE]
+REWARD_WORKER = PODS[rewards.WORKER]
+WEBHOOK_WORKER = PODS[webhooks.WORKER]
+BEAT = PODS[rewards.BEAT]
+CHARACTER = PODS[character.SERVICE]
+MIGRATION = PODS[character.MIGRATION]
+WARM_UP = PODS[character.WARM_UP]
+SAVERS = tuple(PODS[saver] for saver in character.SAVERS)
+AUTHZ = PODS[authz.SERVICE]
 REDIS = pods_of(namespaces.REDIS, redis.COMPONENT, redis.COMPONENT)
 _SENTINELS = replicated.sentinels_of(redis.COMPONENT, namespaces.REDIS)
 POSTGRES = pods_of(namespaces.POSTGRES, postgres.COMPONENT, postgres.COMPONENT)
 BROKERS = pods_of_brokers(CLUSTER, namespaces.RABBITMQ)
 PROMETHEUS = pods_of(namespaces.MONITORING, targets.PROMETHEUS, targets.PROMETHEUS)
 PROMETHEUS_OPERATOR = Pods(namespaces.MONITORING, targets.OPERATOR, (("app.kubernetes.io/name", targets.OPERATOR),))
-CONNECT = _PODS[kafka_clients.CONNECT]
-OUTBOX = _PODS[kafka_clients.OUTBOX]
-EVENTS_WORKER = _PODS[kafka_clients.WORKER]
+CONNECT = PODS[kafka_clients.CONNECT]
+OUTBOX = PODS[kafka_clients.OUTBOX]
+EVENTS_WORKER = PODS[kafka_clients.WORKER]
 EVENTS = _clients_of(topology.Server.KAFKA)
 KAFKA, ENTITY_OPERATOR = STRIMZI = tuple(
     Pods(namespaces.EVENTS, name, ((strimzi.NAME_LABEL, name),)) for name in (strimzi.BROKERS, strimzi.ENTITY_OPERATOR)
@@ -109,7 +110,7 @@ TRACED = _without_kafka_clients(_SEND_TRACES)
 IN_MESH = _select_pods(_declared.is_in_mesh)
 """The pods that get Istio sidecars."""
 MEASURED = (
-    *((_PODS[service.name], (port.number,)) for service, port in _metrics.PORTS.items()),
+    *((PODS[service.name], (port.number,)) for service, port in _metrics.PORTS.items()),
     *((pods, (METRICS.number,)) for pods in (REDIS, _SENTINELS, POSTGRES)),
     (BROKERS, (rabbitmq.METRICS_PORT,)),
     (CLUSTER_OPERATOR, (operators.CLUSTER_OPERATOR_PORT,)),
@@ -184,7 +185,7 @@ def _adapt_to_existing_components(rows: Iterable[Flow], broker: Rabbitmq, releas
             yield replace(row, client=Namespace(broker.operators_namespace))
     if broker.shares_operators:
         yield TO_OTHER_BROKERS
-        yield from _from_cluster_operator(releases, EVERY_NAMESPACE)
+        yield from from_cluster_operator(releases, EVERY_NAMESPACE)
 
 
 def broker_flows(
@@ -206,7 +207,7 @@ def broker_flows(
     )
     yield from of_brokers(cluster, BROKERS, TOPOLOGY_OPERATOR)
     yield from of_operators(cluster, releases)
-    yield from _from_cluster_operator(releases, BROKERS)
+    yield from from_cluster_operator(releases, BROKERS)
 
 
 def _store_flows(network: Network, postgres_host: str, *, own_redis: bool, own_postgres: bool) -> Iterator[Flow]:
@@ -235,7 +236,7 @@ def _list_model_flows(network: Network, model: Model) -> Iterator[Flow]:
         yield Flow(_BUILTIN_MODEL, INTERNET, (443,))
 
 
-def _can_worker_reach_internet(rows: Iterable[Flow]) -> bool:
+def can_worker_reach_internet(rows: Iterable[Flow]) -> bool:
     """Returns whether these connections let scan-worker download from any public HTTPS server."""
     return any(
         row.client == SCAN_WORKER
@@ -297,8 +298,8 @@ def _list_client_flows(network: Network, own_gateway: Gateway | None) -> Iterato
 
 def _client_addresses(network: Network, *, has_issuer: bool) -> tuple[str, ...]:
     """Returns the source addresses that pods see. Behind a load balancer, these are mostly its own or a node's."""
-    ranges = _client_ranges(network.client_cidrs, network.api_service_type, has_issuer=has_issuer)
-    if network.api_service_type == _LOAD_BALANCER and ANYWHERE not in ranges:
+    ranges = client_ranges(network.client_cidrs, network.api_service_type, has_issuer=has_issuer)
+    if network.api_service_type == LOAD_BALANCER and ANYWHERE not in ranges:
         ranges = tuple(dict.fromkeys((*ranges, *cidrs("nodeCidrs", network.node_cidrs))))
     return ranges
 
@@ -319,7 +320,7 @@ def _kubernetes_api_flows(network: Network, clients: Iterable[Pods]) -> Iterator
 
 
 def dns_servers(network: Network) -> DnsServers:
-    return _dns_servers(network.dns_pods, network.dns_cidrs, network.dns_ports)
+    return parse_dns_servers(network.dns_pods, network.dns_cidrs, network.dns_ports)
 
 
 def _peer_for_host(host: str, outside: Addresses) -> Namespace | Addresses:

@@ -17,8 +17,8 @@ from .._app import (
     METRICS_PORT,
     Address,
     Tokens,
-    _max_drain_seconds,
     build_envoy_bootstrap,
+    max_drain_seconds,
     normalize_origins,
 )
 from .._app import HEALTH_TLS_PORT as _HEALTH_TLS_PORT
@@ -73,7 +73,7 @@ class GatewayArgs(OnPlatform):
     """Whether an AWS load balancer targets pod addresses directly. It takes minutes to add or remove a pod."""
 
     @property
-    def _drain_seconds(self) -> int:
+    def drain_seconds(self) -> int:
         return _api_service.IP_TARGET_DRAIN_SECONDS if self.is_ip_target else DRAIN_SECONDS
 
     @property
@@ -122,11 +122,11 @@ def configured(args: GatewayArgs) -> Configuration:
         authz=Address(host=f"{authz.SERVICE}.{namespaces.AUTH}.svc", port=cast(int, authz.GRPC.number), is_fixed=True),
         heap_bytes=int(HEAP_SHARE * amount(settings.memory_limit)),
         tokens=tokens if settings.issuer else None,
-        hosts=settings._list_hosts(_api_service.NAME, args.namespace),
+        hosts=settings.list_hosts(_api_service.NAME, args.namespace),
         otlp_endpoint=args.platform.otlp_endpoint,
         cors_origins=normalize_origins(settings.cors_origins.split(",")),
         certificate=_CERTIFICATE if settings.tls_secret else None,
-        drain_seconds=args._drain_seconds,
+        drain_seconds=args.drain_seconds,
     )
 
 
@@ -134,7 +134,7 @@ def deployment_spec(name: str, args: GatewayArgs, configuration: str) -> apps.De
     replicas = args.settings.replicas
     spec = own_pod_spec(name, container(name, args), volumes=[volume(name)], avoid_domain=args.platform.avoid_domain)
     spec.dns_config = build_dns_config(_SEARCH_ONLY)
-    spec.termination_grace_period_seconds = _max_drain_seconds(args._drain_seconds) + END_SECONDS
+    spec.termination_grace_period_seconds = max_drain_seconds(args.drain_seconds) + END_SECONDS
     if secret := args.settings.tls_secret:
         # Only the pod's group may read the key.
         source = core.SecretVolumeSourceArgs(secret_name=secret, default_mode=0o440)

@@ -37,7 +37,7 @@ def exports(
         "api_url": url,
         "api_address": _get_service_address(scan_api),
         "api_port_forward": scan_api.spec.apply(
-            lambda spec: _format_port_forward(_get_service_port(spec), pods_end_tls=pods_end_tls)
+            lambda spec: format_port_forward(_get_service_port(spec), pods_end_tls=pods_end_tls)
         ),
         "curl_examples": url.apply(lambda known: curl_examples(known, user)),
         **({"api_users": users_of(gateway)} if gateway else {}),
@@ -48,7 +48,7 @@ def exports(
     }
 
 
-def _format_port_forward(port: int, *, pods_end_tls: bool) -> str:
+def format_port_forward(port: int, *, pods_end_tls: bool) -> str:
     local_port = _API_LOCAL_TLS_PORT if pods_end_tls else API_LOCAL_PORT
     return f"kubectl -n {SCAN} port-forward svc/{API} {local_port}:{port}"
 

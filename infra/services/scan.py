@@ -93,7 +93,7 @@ class Scan(pulumi.ComponentResource):
         address = Address(host=f"{BEHIND_GATEWAY}.{args.namespace}.svc", port=cast(int, HTTP.number))
         # Depending on all of ``api`` would be circular, because the Service below is its child.
         needed: list[pulumi.Resource] = [api.service] if api.service else []
-        by_ip = args.api._has_ip_targets
+        by_ip = args.api.has_ip_targets
         in_front = Gateway(
             gateway.SERVICE,
             GatewayArgs(

@@ -24,7 +24,7 @@ from ..library.stores.replicated import RedisWithSentinels
 from . import namespaces
 from .aws.cloud import Cloud
 from .broker import Messaging, after
-from .flows import _can_worker_reach_internet, dns_servers, flows
+from .flows import can_worker_reach_internet, dns_servers, flows
 from .monitoring import _alerting, _stores, targets
 from .monitoring.alerts import AlertRules, AlertRulesArgs
 from .monitoring.dashboards.configmaps import Dashboards, DashboardsArgs
@@ -63,7 +63,7 @@ class ClosedNamespaces:
     @property
     def worker_reaches_internet(self) -> bool:
         """Whether scan-worker may connect to port 443 of any public address."""
-        return _can_worker_reach_internet(self.flows)
+        return can_worker_reach_internet(self.flows)
 
 
 def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:
@@ -84,7 +84,7 @@ def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:
             own_prometheus=own_prometheus,
             names=names,
             priority_class="" if config.storage.priority_class else _priority.ECO2,
-            has_readiness_gates=config.api._has_ip_targets,
+            has_readiness_gates=config.api.has_ip_targets,
         ),
         pulumi.ResourceOptions(transformations=[_guards.make_namespace_check_transformation(config)]),
     )
@@ -95,7 +95,7 @@ def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:
         amqp_port=amqp_port(config.rabbitmq),
         keda=config.worker.scaling == KEDA,
         own_redis=aws.redis_host is None,
-        own_postgres=config._has_own_postgres,
+        own_postgres=config.has_own_postgres,
         own_prometheus=own_prometheus,
         topology_webhooks=config.operators.topology_webhooks,
         postgres_host=config.postgres.host,
@@ -126,7 +126,7 @@ def declare_redis(config: Settings, aws: Cloud, network: ClosedNamespaces) -> Re
         external_host=aws.redis_host,
         rewrite_seconds=REDIS_REWRITE_SECONDS,
     )
-    form = RedisWithSentinels if config._has_sentinels else Redis
+    form = RedisWithSentinels if config.has_sentinels else Redis
     return form("redis", args, after(network.policies, *aws.volumes))
 
 
@@ -183,7 +183,7 @@ def declare_monitoring(config: Settings, aws: Cloud, network: ClosedNamespaces, 
     rows = targets.targets(
         own_prometheus=settings.operator,
         own_redis=aws.redis_host is None,
-        own_postgres=config._has_own_postgres and not config._has_replicated_postgres,
+        own_postgres=config.has_own_postgres and not config.has_replicated_postgres,
         own_gateway=config.own_gateway is not None,
         by_kafka=config.kafka.is_used,
         builtin_model=config.model.is_builtin,

@@ -42,26 +42,26 @@ def build_tools_in_background(checkout: Checkout, *, requested: Sequence[str] = 
 
 def ensure_pulumi(checkout: Checkout) -> dict[str, Path]:
     """Return the lab's Pulumi programs by name, and build them if they are missing."""
-    return _ensure_built(_find_tool(checkout, "pulumi"))
+    return ensure_built(find_tool(checkout, "pulumi"))
 
 
 def is_pulumi_built(checkout: Checkout) -> bool:
-    return _find_tool(checkout, "pulumi").is_built(Cache(get_cache_root()))
+    return find_tool(checkout, "pulumi").is_built(Cache(get_cache_root()))
 
 
 def ensure_kubectl(checkout: Checkout) -> Path:
     """Return the nodes' kubectl if it is already built. Otherwise, build kubectl alone."""
-    tool = _find_tool(checkout, "kubectl")
+    tool = find_tool(checkout, "kubectl")
     if not tool.is_built(Cache(get_cache_root())):
         tool = Tool("kubectl", checkout.tools, ("kubectl",))
-    return _ensure_built(tool)["kubectl"]
+    return ensure_built(tool)["kubectl"]
 
 
-def _find_tool(checkout: Checkout, program: str) -> Tool:
+def find_tool(checkout: Checkout, program: str) -> Tool:
     return next(tool for tool in list_all_tools(checkout.tools) if program in tool.programs)
 
 
-def _ensure_built(tool: Tool) -> dict[str, Path]:
+def ensure_built(tool: Tool) -> dict[str, Path]:
     """Take the cache lock only if the tool is missing, because a starting lab holds it for minutes."""
     cache = Cache(get_cache_root())
     with (

@@ -19,7 +19,7 @@ from lab.kubernetes.nodes import API_SERVICE_ADDRESS, NODE_RANGE, NODES
 OTHER_RELEASES = {"topologyOperatorImage": TOPOLOGY_OPERATOR_NEXT, "postgresOperatorImage": CLOUDNATIVE_PG_BEFORE}
 """The operator releases that ``--set`` can select by name, by setting."""
 
-_PLAIN_VALUES = {
+PLAIN_VALUES = {
     "modelBaseUrl": "http://model.model.svc.cluster.local:8000/v1",
     # The lab has no public servers to download from. The stand-in classifies an image_url by its name.
     "imageUrlDownloader": "model",
@@ -42,17 +42,17 @@ _PLAIN_VALUES = {
     "awsClusterName": "",
 }
 
-_ALERTMANAGER_VERSION = "0.34.2"
+ALERTMANAGER_VERSION = "0.34.2"
 
 
 def build_lab_settings(image: Callable[[str], str], manifest: Callable[[str], Path]) -> dict[str, str]:
     """Return the settings for the lab's images and manifests, and for its other differences from a cloud."""
-    values = dict(_PLAIN_VALUES)
+    values = dict(PLAIN_VALUES)
     values |= {
         key: reference for key, name in (IMAGE_KEYS | REQUESTED_IMAGE_KEYS).items() if (reference := image(name))
     }
     if "alertmanagerImage" in values:
-        values["alertmanagerVersion"] = _ALERTMANAGER_VERSION
+        values["alertmanagerVersion"] = ALERTMANAGER_VERSION
     for key, tool in (MANIFEST_KEYS | (POSTGRES_MANIFEST if "postgresOperatorImage" in values else {})).items():
         values |= _pinned_file_settings(key, manifest(tool))
     return values

@@ -10,9 +10,9 @@ from pathlib import Path
 import httpx
 import yaml
 
-from infra.library.monitoring.rules import _build_rule_groups
+from infra.library.monitoring.rules import build_rule_groups
 from infra.library.monitoring.targets import INTERVAL_SECONDS
-from infra.services.monitoring.alerts import _MODEL
+from infra.services.monitoring.alerts import MODEL
 from tests.containers.support.local_services import LocalService
 from tests.unit.infra.services.test_alert_rules import PROMTOOL
 
@@ -51,7 +51,7 @@ def describe_alerts(scrapes: Sequence[Scrape]) -> str:
     test = {"interval": interval, "input_series": series, "promql_expr_test": [query]}
     with tempfile.TemporaryDirectory() as folder:
         rules, tests = Path(folder, "rules.yaml"), Path(folder, "tests.yaml")
-        rules.write_text(yaml.safe_dump(_build_rule_groups({"model": _MODEL}, "")))
+        rules.write_text(yaml.safe_dump(build_rule_groups({"model": MODEL}, "")))
         tests.write_text(yaml.safe_dump({"rule_files": [str(rules)], "evaluation_interval": interval, "tests": [test]}))
         result = subprocess.run([PROMTOOL, "test", "rules", tests], capture_output=True, text=True, check=False)
     output = result.stdout + result.stderr

@@ -22,7 +22,7 @@ import pulumi_kubernetes as k8s
 from infra import CeleryApp, RabbitMQ, Resources, cluster_from_config
 from infra.library.kubernetes.namespaces import Namespaces, NamespacesArgs
 from infra.library.kubernetes.probes import Port
-from infra.library.kubernetes.workload import Exposure, Workload, WorkloadArgs, _PortProbes
+from infra.library.kubernetes.workload import Exposure, Workload, WorkloadArgs, PortProbes
 
 os.environ["PATH"] = ""
 cluster_from_config()
@@ -40,7 +40,7 @@ def server(after=None, port=8000, path="", command=None, **more):
         command=command or ["python", "-m", "http.server", "--directory=/tmp", str(port)],
         resources=Resources(cpu_request="50m", cpu_limit="1", memory_request="64Mi", memory_limit="64Mi"),
         port=http,
-        probes=_PortProbes(startup_seconds=120, path=path),
+        probes=PortProbes(startup_seconds=120, path=path),
         exposure=Exposure(port=80, target=http, settle_seconds=1),
         grace_seconds=2,
         reports_log=True,

@@ -76,7 +76,7 @@ def pod(request: pytest.FixtureRequest, application: Application, tmp_path: Path
     yield Pod(
         lambda words: subprocess.run([*command, *words], check=False, **options),
         connect_to(celery_shop.VHOST),
-        _vhost._DEAD,
+        _vhost.DEAD,
         _vhost.dead_letter_queue("celery"),
         retry="retry",
         discard="discard",

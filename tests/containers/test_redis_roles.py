@@ -9,7 +9,7 @@ import pytest
 from infra.library.stores.replicated import files
 from tests.common.clients import ROOT, wait_for
 from tests.containers.support.application import WELL_SECONDS, Application
-from tests.containers.support.replicated import SENTINELS, SERVERS, SentinelGroup, _service, other_servers
+from tests.containers.support.replicated import SENTINELS, SERVERS, SentinelGroup, compose_service, other_servers
 
 pytestmark = [pytest.mark.rabbitmq, pytest.mark.long]
 
@@ -100,7 +100,7 @@ def containers(application: Application, folder: Path) -> Iterator[RedisPods]:
         (folder / name).chmod(0o644)
     image = application.image("redis")
     asleep = {"entrypoint": ["sleep", "3600"]}
-    with application.extra_services({name: _service(name, image, folder) | asleep for name in ALL}):
+    with application.extra_services({name: compose_service(name, image, folder) | asleep for name in ALL}):
         yield RedisPods(application)
 
 

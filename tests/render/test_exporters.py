@@ -10,7 +10,7 @@ from socketserver import BaseRequestHandler
 import httpx
 
 from eco2._base.paths import Checkout
-from lab.builder.building import _ensure_built, _find_tool
+from lab.builder.building import ensure_built, find_tool
 from tests.common.clients import wait_for
 from tests.common.servers import LocalServer, QuietServer
 from tests.render.checkers import ROOT, objects
@@ -47,7 +47,7 @@ def read_variables(tree: Path, store: str) -> dict[str, str]:
 
 @contextmanager
 def run_exporter(program: str, variables: Mapping[str, str]) -> Iterator[httpx.Client]:
-    binary = _ensure_built(_find_tool(Checkout(ROOT), program))[program]
+    binary = ensure_built(find_tool(Checkout(ROOT), program))[program]
     with socket.create_server(("127.0.0.1", 0)) as free:
         address = f"127.0.0.1:{free.getsockname()[1]}"
     with (

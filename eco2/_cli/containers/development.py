@@ -22,7 +22,7 @@ from eco2._cli.containers.watch import exits_soon, run_in_background
 from infra._app import topology
 from lab.builder.python_environments import LOCKED_INSTALL
 
-_APPLIED_AT_START = (
+APPLIED_AT_START = (
     "app/_topology",
     "app/builtin_model",
     "app/db/migrations",
@@ -56,7 +56,7 @@ class StartInputs:
     """Detects changes to the files that take effect only when the application starts."""
 
     def __init__(self, checkout: Checkout) -> None:
-        self._paths = {name: checkout.root / name for name in _APPLIED_AT_START}
+        self._paths = {name: checkout.root / name for name in APPLIED_AT_START}
         self._paths[variables.NAME] = checkout.folder / variables.NAME
         self._hashes: dict[str, str] = {}
         self.find_changes()

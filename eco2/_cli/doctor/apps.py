@@ -21,7 +21,7 @@ from eco2._engine.kubectl import (
     namespace_of,
     namespaced_name,
 )
-from infra.library._job import _SKIP
+from infra.library._job import SKIP
 from infra.library.celery._pods import WEB_ADDRESS
 
 _ANSWER_SECONDS = 20
@@ -57,7 +57,7 @@ def _is_migration(job: Object) -> bool:
 
 def _is_skipped(job: Object) -> bool:
     containers = job["spec"].get("template", {}).get("spec", {}).get("containers", ())
-    return any(container.get("command") == _SKIP for container in containers)
+    return any(container.get("command") == SKIP for container in containers)
 
 
 def _check_migration(stack: Stack, job: Object) -> Finding:

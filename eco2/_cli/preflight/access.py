@@ -7,7 +7,7 @@ from eco2._cli.findings import Finding, ok_finding, warning_finding
 from eco2._cli.stack import Stack
 from infra.config.exposure import SERVICE_RESOURCE, check_load_balancer_is_kept
 from infra.services._api_service import HTTP_PORT, HTTPS_PORT
-from infra.services.outputs import _format_port_forward
+from infra.services.outputs import format_port_forward
 
 SERVICE_TYPE = "eco2:apiServiceType"
 CLUSTER_IP, LOAD_BALANCER = "ClusterIP", "LoadBalancer"
@@ -26,7 +26,7 @@ def has_internal_load_balancer(stack: Stack) -> bool:
 
 def port_forward_command(stack: Stack) -> str:
     has_tls = stack.has_setting("gatewayTlsSecret")
-    return _format_port_forward(HTTPS_PORT if has_tls else HTTP_PORT, pods_end_tls=has_tls)
+    return format_port_forward(HTTPS_PORT if has_tls else HTTP_PORT, pods_end_tls=has_tls)
 
 
 def check_kept_load_balancer(stack: Stack) -> None:

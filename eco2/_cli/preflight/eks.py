@@ -16,8 +16,7 @@ from eco2._cli.preflight.platforms import find_daemon_set, is_auto_mode, is_eks
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, Object
 from infra.config.aws import ZONES
-from infra.config.services import _AWS_ANNOTATION
-from infra.services._api_service import AWS_CONTROLLER
+from infra.config.services import AWS_ANNOTATION, AWS_CONTROLLER
 
 _NAME = "awsClusterName"
 _REGION = "aws:region"
@@ -199,7 +198,7 @@ def _check_load_balancer(stack: Stack, cluster: ClusterClient) -> Iterator[Findi
 def has_chosen_scheme(stack: Stack) -> bool:
     """Returns whether a setting or an annotation decides if the AWS load balancer is internal."""
     annotations = stack.get("apiServiceAnnotations")
-    is_annotated = any(f'"{_AWS_ANNOTATION}{name}"' in annotations for name in ("scheme", "internal"))
+    is_annotated = any(f'"{AWS_ANNOTATION}{name}"' in annotations for name in ("scheme", "internal"))
     return is_annotated or stack.is_chosen("apiLoadBalancerScheme")
 
 

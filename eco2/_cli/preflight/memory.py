@@ -68,8 +68,8 @@ def _count_pods(settings: Settings) -> Iterator[tuple[Component, int]]:
     kafka = settings.kafka
     optional = (
         (settings.own_gateway, settings.gateway, settings.gateway.replicas),
-        (settings._has_own_redis, settings.redis, stores),
-        (settings._has_own_postgres, settings.postgres, stores),
+        (settings.has_own_redis, settings.redis, stores),
+        (settings.has_own_postgres, settings.postgres, stores),
         (not broker.existing and not broker.node_domain, broker, broker.replicas),
         (settings.monitoring.operator, settings.monitoring, 1),
         (settings.model.is_builtin, settings.model, settings.model.replicas),

@@ -224,7 +224,7 @@ def check_existing_broker(stack: Stack, cluster: ClusterClient) -> Iterator[Find
 def check_postgres(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     subject = "cloudnative-pg"
     key = "postgresOperatorNamespace"
-    if not (program.load_settings(stack)._has_replicated_postgres if stack.is_eco2 else stack.uses_name("PostgreSQL")):
+    if not (program.load_settings(stack).has_replicated_postgres if stack.is_eco2 else stack.uses_name("PostgreSQL")):
         return
     operator = find_deployment(cluster, "cloudnative-pg")
     is_of_others = POSTGRES not in required_manifest_keys(stack) or is_foreign_crd(stack, cluster, _DATABASES)
@@ -304,7 +304,7 @@ def check_namespaces(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
         namespaces.EVENTS: settings.kafka.is_used,
         namespaces.MONITORING: settings.monitoring.operator,
         namespaces.RULES: not settings.monitoring.operator,
-        OPERATOR_NAMESPACE: settings._installs_postgres_operator,
+        OPERATOR_NAMESPACE: settings.installs_postgres_operator,
     }
     exclusive = {name_of(found): found["metadata"] for found in cluster.items("namespaces") if not _is_shared(found)}
     foreign_namespaces = exclusive.keys() - set(stack.list_object_names("Namespace"))

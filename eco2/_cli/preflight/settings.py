@@ -69,7 +69,7 @@ def check_api(stack: Stack) -> Iterator[Finding]:
     if settings.own_gateway is None:
         return
     yield from check_access(stack)
-    if not settings._has_tls:
+    if not settings.has_tls:
         command = f"eco2 setup --stack {stack.name} --certificate {'SECRET' if is_private(stack) else 'ARN_OR_SECRET'}"
         yield warning_finding("certificate", "The API serves plain HTTP.", command=command)
     elif stack.has_setting("apiCertificateArn"):
@@ -86,7 +86,7 @@ def check_production(stack: Stack) -> Iterator[Finding]:
     else:
         limits = " and ".join(f"{key} is {stack.get_int(key) or 'unlimited'}" for key in _USER_LIMITS)
         yield ok_finding("user limits", f"{limits}.")
-    yield from _check_backups(stack, has_own_postgres=settings._has_own_postgres)
+    yield from _check_backups(stack, has_own_postgres=settings.has_own_postgres)
     if settings.alerting.receivers is not None:
         yield ok_finding("alerts", "Alerts have a receiver. No test alert is sent.")
     elif settings.monitoring.operator:

@@ -12,10 +12,10 @@ from eco2._cli.preview import pods
 from eco2._cli.preview.differences import format_value, get_value_at_path, is_unknown
 from eco2._cli.preview.report import Report, Section
 from eco2._engine.events import Json, Step
-from infra.library._volumes import _CLAIM_SPECS, _REQUESTED
+from infra.library._volumes import CLAIM_SPECS, REQUESTED
 from policies.quantities import parse_quantity
 
-_ANNOTATION = f'metadata.annotations["{_REQUESTED}"]'
+_ANNOTATION = f'metadata.annotations["{REQUESTED}"]'
 """The components request a volume's size here, because a claim template cannot change."""
 _CONTAINERS = "spec.template.spec.containers"
 
@@ -103,7 +103,7 @@ def _describe_rises(step: Step) -> Iterator[str]:
 def _list_readers(step: Step) -> Iterator[tuple[_OneWay, Callable[[Json], Any]]]:
     for path, field in _FIELDS.get(step.kind, {}).items():
         yield field, partial(get_value_at_path, path=path)
-    claim = _CLAIM_SPECS.get(step.kind.rpartition("/")[2])
+    claim = CLAIM_SPECS.get(step.kind.rpartition("/")[2])
     if claim and (step.kind == "core/PersistentVolumeClaim" or get_value_at_path(step.new, _ANNOTATION)):
         yield _VOLUME, partial(_read_claim_size, claim)
     if step.kind == "apps/StatefulSet":

@@ -14,7 +14,7 @@ from eco2._cli.preflight.settings import is_production
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient
-from infra.config.network import _is_private, cidrs
+from infra.config.network import cidrs, is_private
 from infra.library.kubernetes.flows import ANYWHERE
 
 
@@ -45,7 +45,7 @@ def _require_deployed_issuer(plan: SetupPlan) -> None:
 def _admit_public_ranges(plan: SetupPlan) -> None:
     """Requests an internet-facing load balancer for clients on the internet. On EKS, the default may be internal."""
     stack = plan.stack
-    has_public_clients = not all(map(_is_private, cidrs("clientCidrs", stack.get("clientCidrs") or ANYWHERE)))
+    has_public_clients = not all(map(is_private, cidrs("clientCidrs", stack.get("clientCidrs") or ANYWHERE)))
     if has_public_clients and not has_chosen_scheme(stack):
         plan.choose_setting("apiLoadBalancerScheme", "internet-facing", f"--set apiServiceType={LOAD_BALANCER}")
 

@@ -58,7 +58,7 @@ def run_setup(stack: Stack, options: SetupOptions, prompter: Prompter) -> int:
     plan.values |= find_images_released_elsewhere(stack)
     plan_option_settings(plan, options)
     plan.expect_architectures(options.architecture)
-    cluster = _connect_to_cluster(plan.stack)
+    cluster = connect_to_cluster(plan.stack)
     context_warnings = plan_context(plan, cluster)
     apply_fixes(plan, cluster, checks.CLUSTER_CHECKS)
     Questions(plan, options, prompter, is_local=detect_local_cluster(cluster) is not None).ask_questions()
@@ -102,7 +102,7 @@ def _builds_own_image(plan: SetupPlan, builds: Sequence[ImageBuild]) -> bool:
     return bool(builds) or building.was_built_here(plan.stack.get(plan.stack.image_key))
 
 
-def _connect_to_cluster(stack: Stack) -> ClusterClient:
+def connect_to_cluster(stack: Stack) -> ClusterClient:
     cluster = stack.cluster()
     context = check_context(cluster)
     if context.state is not Severity.OK:

@@ -10,7 +10,7 @@ from pulumi_kubernetes.core import v1 as core
 
 from .._inputs import when_known
 from .._value_checks import check_strings
-from ..checks import _FIXED_VERSION, SettingsError, _is_floating, check_image
+from ..checks import FIXED_VERSION, SettingsError, check_image, is_floating
 from ..kubernetes.resources import amount
 
 LAUNCHER_FOLDER = "/etc/eco2-celery"
@@ -43,8 +43,8 @@ def check_image_version(app: str, image: pulumi.Input[str]) -> None:
     """Requires a fixed version. An Output only gets a warning, because version 0.1.0 deployed it unchecked."""
 
     def warn_if_floating(known: str) -> None:
-        if _is_floating(known):
-            pulumi.log.warn(f"The image of {app} should have {_FIXED_VERSION}")
+        if is_floating(known):
+            pulumi.log.warn(f"The image of {app} should have {FIXED_VERSION}")
 
     if isinstance(image, pulumi.Output):
         image.apply(warn_if_floating)

@@ -11,7 +11,7 @@ import pulumi
 
 from .._inputs import InputMap, derive, merge_maps, reshape
 from ..kubernetes._readiness_gates import READINESS_GATE_LABELS
-from .web import Ingress, Web, _Server
+from .web import Ingress, Server, Web
 
 T = TypeVar("T")
 
@@ -27,12 +27,12 @@ _ALB_SUCCESS_CODES = "200-499"
 """Django answers 400 to an IP address. The controller registers only pods whose own probes succeed."""
 
 
-def ingress_of(server: _Server) -> Ingress | None:
+def ingress_of(server: Server) -> Ingress | None:
     route = server.route or Ingress()
     return route if server.host and isinstance(route, Ingress) else None
 
 
-def choose_for_gke(server: _Server, on_gke: T, elsewhere: T) -> pulumi.Input[T]:
+def choose_for_gke(server: Server, on_gke: T, elsewhere: T) -> pulumi.Input[T]:
     """Returns ``on_gke`` if the server's Ingress names one of GKE's classes.
 
     An Ingress without a class can be on any cluster, where a probe that suits GKE could keep a working pod unready.
@@ -48,7 +48,7 @@ def class_annotation(route: Ingress) -> InputMap[str]:
     return derive(lambda name: {_CLASS: name} if name in _GKE_CLASSES else {}, route.class_name)
 
 
-def service_annotations(server: _Server, path: pulumi.Input[str]) -> InputMap[str]:
+def service_annotations(server: Server, path: pulumi.Input[str]) -> InputMap[str]:
     """Returns the annotations of the server's Service.
 
     The ALB's check is set here and not on the Ingress, which changes only after new pods have passed their gates.
@@ -61,7 +61,7 @@ def service_annotations(server: _Server, path: pulumi.Input[str]) -> InputMap[st
     return merge_maps(for_alb, choose_for_gke(server, _POD_ENDPOINTS_ON_GKE, {}))
 
 
-def namespace_labels(servers: Iterable[_Server]) -> dict[str, pulumi.Input[str]]:
+def namespace_labels(servers: Iterable[Server]) -> dict[str, pulumi.Input[str]]:
     """Returns the labels that keep a new pod unready until the ALB finds it healthy.
 
     They apply to the whole namespace, so every exposed server must have our check. One that fails would stall updates.

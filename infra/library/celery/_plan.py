@@ -13,7 +13,7 @@ from eco2._routing.series import NEWEST
 from .._inputs import InputList, InputMap, accepts_inputs, derive, is_plain, validated
 from .._stores import Store, Variable
 from .._value_checks import check_integer, check_strings, check_type
-from ..checks import SettingsError, _check_digest, check_name
+from ..checks import SettingsError, check_digest, check_name
 from ..cluster import Cluster
 from ..kubernetes import _priority
 from ..kubernetes.labels import metadata_of
@@ -137,7 +137,7 @@ class AppPlan:
             return
         if not isinstance(self.image, str) or not re.fullmatch(r"\S+", self.image):
             raise SettingsError(f'image must be a name such as "registry.example/shop:1.4" (got {self.image!r}).')
-        _check_digest("image", self.image)
+        check_digest("image", self.image)
 
     def _check_workers(self) -> None:
         if not isinstance(self.workers, Mapping) or not self.workers:

@@ -17,10 +17,10 @@ from ..kubernetes.workload import (
     KEEP_ALL,
     NEVER_TWO,
     Exposure,
+    PortProbes,
     Rollout,
     WorkloadArgs,
-    _PortProbes,
-    _worker_rollout,
+    worker_rollout,
 )
 from ..monitoring._tasks import FLOWER_PORT
 from . import _checks, _health_checks, _nginx, _processes, _routes, _vhost
@@ -71,7 +71,7 @@ def _choose_rollout(plan: AppPlan, process: Worker | Flower) -> Rollout:
     has_claim = any(volume.persistent_volume_claim for volume in (process.pod or plan.pod).volumes.values())
     replicas = process.replicas if isinstance(process, Worker) else 1
     is_single = (replicas.maximum if isinstance(replicas, Scale) else replicas) == 1
-    return _worker_rollout(plan.cluster.worker_surge and not (has_claim and is_single))
+    return worker_rollout(plan.cluster.worker_surge and not (has_claim and is_single))
 
 
 def build_beat_args(plan: AppPlan, beat: Beat, secrets: Variables) -> WorkloadArgs:
@@ -93,7 +93,7 @@ def build_web_args(plan: AppPlan, web: Web, secrets: Variables) -> WorkloadArgs:
     annotations = {WEB_ADDRESS: derive("{}{}".format, host, web.health_path or "/")}
     if not web.replicas:
         annotations |= _SKIP_AWAIT
-    probes = _PortProbes(startup_seconds=_START_SECONDS, path=web.health_path, headers=headers)
+    probes = PortProbes(startup_seconds=_START_SECONDS, path=web.health_path, headers=headers)
     if not web.static:
         probes = _with_readiness_for_gke(web, port, probes, replace(probes, headers={"Host": host}))
     _health_checks.warn_if_gke_lacks_path(plan.web_name, web)
@@ -111,7 +111,7 @@ def build_web_args(plan: AppPlan, web: Web, secrets: Variables) -> WorkloadArgs:
     return _with_replicas(_with_nginx(plan, web, args) if web.static else args, web.replicas)
 
 
-def _with_readiness_for_gke(server: Web | Flower, port: Port, probes: _PortProbes, for_gke: _PortProbes) -> _PortProbes:
+def _with_readiness_for_gke(server: Web | Flower, port: Port, probes: PortProbes, for_gke: PortProbes) -> PortProbes:
     candidates = (choice.build_readiness_probe(port.name) for choice in (for_gke, probes))
     return replace(probes, readiness=_health_checks.choose_for_gke(server, *candidates))
 
@@ -138,7 +138,7 @@ def _with_nginx(plan: AppPlan, web: Web, args: WorkloadArgs) -> WorkloadArgs:
 def build_flower_args(plan: AppPlan, flower: Flower, secrets: Variables) -> WorkloadArgs:
     port = Port(name="http", number=FLOWER_PORT)
     variables = _processes.flower_variables(plan.app, plan.broker.management_url)
-    probes = _PortProbes(startup_seconds=_START_SECONDS)
+    probes = PortProbes(startup_seconds=_START_SECONDS)
     path = derive(_processes.flower_health_path, flower.options)
     return WorkloadArgs(
         **_common_pod_args(plan, plan.flower_name, flower, secrets, _processes.build_flower_command(flower), variables),

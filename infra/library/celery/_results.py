@@ -57,7 +57,7 @@ def _build_redis_args(plan: AppPlan, results: RedisResults, password: pulumi.Out
         settings=redis.RedisSettings(
             password=password,
             storage=results.storage,
-            max_memory=redis._half_of(results.memory),
+            max_memory=redis.half_of(results.memory),
             cpu_request="50m",
             cpu_limit="1",
             memory_request=results.memory,

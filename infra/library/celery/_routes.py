@@ -11,7 +11,7 @@ from ..kubernetes.flows import ANYWHERE, EVERY_NAMESPACE, Addresses, Flow, Names
 from . import _health_checks, _https
 from ._deployed_routes import with_plain_http_check
 from ._plan import AppPlan
-from .web import HTTPRoute, Ingress, _Server
+from .web import HTTPRoute, Ingress, Server
 
 SERVICE_PORT = 80
 _ALL_CLIENTS = (EVERY_NAMESPACE, Addresses((ANYWHERE, "::/0")))
@@ -22,7 +22,7 @@ _ALB_TARGETS = {"alb.ingress.kubernetes.io/target-type": "ip"}
 """The default target type needs a NodePort Service."""
 
 
-def allowed_clients(server: _Server) -> tuple[Peer, ...]:
+def allowed_clients(server: Server) -> tuple[Peer, ...]:
     if server.clients is not None:
         return tuple(map(Namespace, server.clients))
     return _ALL_CLIENTS if server.host else ()
@@ -36,7 +36,7 @@ def list_solver_flows(plan: AppPlan) -> Iterator[Flow]:
         yield from (Flow(client, solvers, (_SOLVER_PORT,)) for client in _ALL_CLIENTS)
 
 
-def declare_route(plan: AppPlan, service: str, server: _Server, opts: pulumi.ResourceOptions) -> None:
+def declare_route(plan: AppPlan, service: str, server: Server, opts: pulumi.ResourceOptions) -> None:
     if isinstance(server.route, HTTPRoute):
         _declare_http_route(plan, service, server.host, server.route, opts)
     elif ingress := _health_checks.ingress_of(server):

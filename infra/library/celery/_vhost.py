@@ -19,7 +19,7 @@ TASKS = "celery.tasks"
 """The exchange for tasks. It is a topic exchange, because Celery cannot delay tasks through a direct exchange."""
 UNROUTED = "unrouted"
 """The exchange that receives tasks whose routing key matches no queue."""
-_DEAD = "dlx"
+DEAD = "dlx"
 
 _MIN_TIMEOUT_SECONDS = 30 * 60
 """RabbitMQ's default consumer timeout."""
@@ -57,13 +57,13 @@ def build_vhost_definitions(
         vhost=vhost,
         exchanges=(
             Exchange(name=TASKS, type="topic"),
-            Exchange(name=_DEAD, type="topic"),
+            Exchange(name=DEAD, type="topic"),
             Exchange(name=UNROUTED, type="fanout"),
         ),
         queues=tuple(Queue(name=name) for name in (*queues, *dead, unrouted)),
         bindings=(
             *(Binding(exchange=TASKS, queue=name, routing_key=name) for name in queues),
-            *(Binding(exchange=_DEAD, queue=name, routing_key=name) for name in dead),
+            *(Binding(exchange=DEAD, queue=name, routing_key=name) for name in dead),
             Binding(exchange=UNROUTED, queue=unrouted),
         ),
         policies=(
@@ -88,7 +88,7 @@ def _build_queue_limits(queue: str, workers: Iterable[Worker]) -> dict[str, pulu
     return {
         "consumer-timeout": derive(lambda seconds: 1000 * max(seconds), timeouts),
         **QUORUM_LIMITS,
-        "dead-letter-exchange": _DEAD,
+        "dead-letter-exchange": DEAD,
         "dead-letter-routing-key": dead_letter_queue(queue),
     }
 
@@ -112,7 +112,7 @@ def worker_permissions(
         name=name,
         namespace=namespace,
         configure=any_of((), celery_internal),
-        write=any_of((TASKS, _DEAD, *queues), celery_internal),
+        write=any_of((TASKS, DEAD, *queues), celery_internal),
         read=any_of((TASKS, *own_queues, *map(dead_letter_queue, (*queues, UNROUTED))), celery_internal),
     )
 

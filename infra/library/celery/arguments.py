@@ -12,7 +12,7 @@ from pulumi_kubernetes.core import v1 as core
 
 from .._inputs import InputList, InputMap, accepts_inputs, derive, is_plain, when_known
 from .._value_checks import check_integer, check_labels, check_strings, check_type, parse_duration
-from ..checks import _DNS_LABEL, SettingsError, one_of
+from ..checks import DNS_LABEL, SettingsError, one_of
 from ..kubernetes.flows import INTERNET, Addresses, Namespace, Peer, Pods
 from ..kubernetes.resources import Resources, amount
 from ..kubernetes.security import APP_UID
@@ -89,7 +89,7 @@ class Pod:
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Container:
+class Container:
     """What all processes of an app have in common."""
 
     cpu: pulumi.Input[str]
@@ -112,7 +112,7 @@ class _Container:
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Process(_Container):
+class _Process(Container):
     """What workers and beat have in common."""
 
     options: Sequence[pulumi.Input[str]] = ()
@@ -200,7 +200,7 @@ class Beat(_Process):
 
 @accepts_inputs
 @dataclass(frozen=True)
-class Migration(_Container):
+class Migration(Container):
     """A command that must succeed before the pods of a new version start. It runs as the Job ``NAME-migrate``."""
 
     command: Sequence[pulumi.Input[str]]
@@ -361,7 +361,7 @@ class Egress:
 
 
 def _parse_service_namespace(address: object) -> str:
-    match = re.fullmatch(rf"[^.]+\.(?P<namespace>{_DNS_LABEL.pattern})(\.svc(\.cluster\.local)?)?", str(address))
+    match = re.fullmatch(rf"[^.]+\.(?P<namespace>{DNS_LABEL.pattern})(\.svc(\.cluster\.local)?)?", str(address))
     if match is None or len(match["namespace"]) > 63:
         raise SettingsError(f"Egress.service takes a Service as NAME.NAMESPACE, such as postgres.db (got {address!r}).")
     return match["namespace"]

@@ -11,7 +11,7 @@ from .._value_checks import check_integer, check_strings, check_type
 from ..checks import SettingsError, check_name
 from ..kubernetes.resources import Resources
 from . import _checks
-from .arguments import Scale, _Container
+from .arguments import Container, Scale
 
 _LABEL = r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
 _NAME = re.compile(rf"(?=.{{1,253}}$){_LABEL}(\.{_LABEL})*")
@@ -77,7 +77,7 @@ class HTTPRoute:
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Server(_Container):
+class Server(Container):
     """What the web process and Flower have in common."""
 
     host: pulumi.Input[str] = ""
@@ -109,7 +109,7 @@ class _Server(_Container):
 
 @accepts_inputs
 @dataclass(frozen=True)
-class Web(_Server):
+class Web(Server):
     """The app's web process, deployed as the Deployment and Service ``NAME-web``.
 
     It can send tasks, inspect workers and revoke tasks. The app's workers can always connect to it.
@@ -158,7 +158,7 @@ class Web(_Server):
 
 @accepts_inputs
 @dataclass(frozen=True, kw_only=True)
-class Flower(_Server):
+class Flower(Server):
     """Flower, a web UI for workers, tasks and queue lengths. It runs as ``NAME-flower``.
 
     The app's image needs the package ``flower``. The user is ``admin``, and the generated password is in the Secret

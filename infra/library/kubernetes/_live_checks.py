@@ -141,7 +141,7 @@ def _add_checks(resource: pulumi.ResourceTransformationArgs) -> pulumi.ResourceT
         hooks.declared_namespaces.add(metadata.get("name", ""))
     is_shared = bool(get_annotation(metadata, SHARED))
     is_deployment = resource.type_ == _DEPLOYMENT
-    is_ours = isinstance(given, ObjectMetaArgs) and _is_labelled(given)
+    is_ours = isinstance(given, ObjectMetaArgs) and is_labelled(given)
     names_owner = is_ours and not is_shared and metadata.get("namespace") not in hooks.declared_namespaces
     if names_owner:
         props = {**props, "metadata": _add_owner_annotation(given)}
@@ -183,7 +183,7 @@ def _get_provider_hooks(resource: pulumi.ResourceTransformationArgs) -> _Provide
     return by_provider.get(provider)
 
 
-def _is_labelled(metadata: ObjectMetaArgs) -> bool:
+def is_labelled(metadata: ObjectMetaArgs) -> bool:
     return isinstance(metadata.labels, dict) and metadata.labels.get("app.kubernetes.io/part-of") == PART_OF
 
 

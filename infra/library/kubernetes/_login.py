@@ -158,7 +158,7 @@ def _create_pool(cluster: Entry, credentials: Configuration) -> urllib3.PoolMana
     options: Entry = {"timeout": _SECONDS, "maxsize": _CONNECTIONS, "block": True}
     if credentials.host.startswith("https:"):
         options |= {"ssl_context": _create_tls_context(credentials), "server_hostname": cluster.get("tls-server-name")}
-    if not (proxy := _find_proxy(cluster, credentials.host)):
+    if not (proxy := find_proxy(cluster, credentials.host)):
         return urllib3.PoolManager(**options)
     if proxy.startswith("socks5"):
         # As in Go, the proxy resolves the server's name.
@@ -182,7 +182,7 @@ def _create_tls_context(credentials: Configuration) -> ssl.SSLContext:
     return context
 
 
-def _find_proxy(cluster: Mapping[str, Any], server: str) -> str | None:
+def find_proxy(cluster: Mapping[str, Any], server: str) -> str | None:
     """As in Go, NO_PROXY can list address ranges, and the environment's proxy never applies to this machine."""
     if "proxy-url" in cluster:
         return str(cluster["proxy-url"])

@@ -13,7 +13,7 @@ from pulumi_kubernetes.scheduling.v1 import PriorityClass
 
 from .._inputs import derive
 from ..cluster import Storage
-from .labels import _input_labels
+from .labels import input_labels
 
 ECO2 = "eco2-stores"
 """The class of Eco²'s stack. A component of the library appends its namespace."""
@@ -36,7 +36,7 @@ def with_default_priority_class(storage: _Storage, default: pulumi.Input[str] = 
 def declare_priority_class(name: pulumi.Input[str], resource_name: str, opts: pulumi.ResourceOptions) -> PriorityClass:
     return PriorityClass(
         resource_name,
-        metadata=ObjectMetaArgs(name=name, labels=_input_labels(name, "priority")),
+        metadata=ObjectMetaArgs(name=name, labels=input_labels(name, "priority")),
         value=_VALUE,
         description="Stores and brokers, which can run only in the zones of their volumes.",
         opts=opts,

@@ -12,7 +12,7 @@ ANYWHERE = "0.0.0.0/0"
 NAMESPACE_NAME = "kubernetes.io/metadata.name"
 """The label in which Kubernetes stores each namespace's name."""
 DNS_PORT = 53
-_SERVICE_HOST = re.compile(r"[^.]+\.(?P<namespace>[^.]+)\.svc(\.cluster\.local\.?)?")
+SERVICE_HOST = re.compile(r"[^.]+\.(?P<namespace>[^.]+)\.svc(\.cluster\.local\.?)?")
 
 
 @dataclass(frozen=True)

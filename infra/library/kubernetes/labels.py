@@ -22,7 +22,7 @@ def labels(name: str, component: str) -> dict[str, str]:
     }
 
 
-def _input_labels(name: pulumi.Input[str], component: str) -> dict[str, pulumi.Input[str]]:
+def input_labels(name: pulumi.Input[str], component: str) -> dict[str, pulumi.Input[str]]:
     """Returns ``labels`` for a name that may be an Output. A preview still knows the other labels."""
     return {**labels("", component), "app.kubernetes.io/name": name}
 

@@ -41,7 +41,7 @@ class ManifestError(pulumi.RunError):
     """A manifest is unavailable or does not match its checksum. Pulumi prints the message without a stack trace."""
 
 
-def _find_project_root() -> Path:
+def find_project_root() -> Path:
     """Returns the nearest folder with a Pulumi.yaml, as Pulumi does, or else the package's root."""
     for folder in (Path.cwd(), *Path.cwd().parents):
         if (folder / "Pulumi.yaml").is_file():
@@ -57,7 +57,7 @@ class Manifest:
     location: str
     """A URL or a file. A relative path starts at ``root``."""
     sha256: str
-    root: Path = field(default_factory=_find_project_root)
+    root: Path = field(default_factory=find_project_root)
     cache: Path = CACHE
 
     def objects(self) -> list[KubernetesObject]:

@@ -16,7 +16,7 @@ from ..protection.lifting import allow_unprotecting
 from . import _priority, _shared
 from ._live_checks import with_live_checks
 from ._providers import provider_of
-from .labels import _input_labels
+from .labels import input_labels
 from .security import NAMESPACE_LABELS
 
 
@@ -99,5 +99,5 @@ class Namespaces(pulumi.ComponentResource):
 
 def namespace_labels(namespace: pulumi.Input[str], args: NamespacesArgs) -> dict[str, pulumi.Input[str]]:
     injection = {"istio-injection": "enabled"} if args._has_sidecars(namespace) else {}
-    own = {**_input_labels(namespace, "namespace"), **NAMESPACE_LABELS, **injection, **args._extra_labels(namespace)}
+    own = {**input_labels(namespace, "namespace"), **NAMESPACE_LABELS, **injection, **args._extra_labels(namespace)}
     return {**args.labels, **own}

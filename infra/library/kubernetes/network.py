@@ -20,7 +20,7 @@ from .._children import Named, name_child, name_shared
 from .._inputs import InputList, derive, reshape
 from . import _shared, exceptions
 from .flows import EVERY_NAMESPACE, KUBE_DNS, NAMESPACE_NAME, Addresses, DnsServers, Flow, Namespace, Peer, Pods
-from .labels import _input_labels
+from .labels import input_labels
 
 CLOSED = "default-deny"
 DNS_POLICY = "dns"
@@ -86,7 +86,7 @@ class Network(pulumi.ComponentResource):
             metadata=ObjectMetaArgs(
                 name=name,
                 namespace=self._args._name_in_cluster(namespace),
-                labels=_input_labels(namespace, COMPONENT),
+                labels=input_labels(namespace, COMPONENT),
                 annotations=annotations or None,
             ),
             spec=spec,

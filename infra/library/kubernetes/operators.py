@@ -74,9 +74,9 @@ class OperatorArgs:
 
 
 def cluster_operator_args(operators: Operators, images: Images) -> OperatorArgs:
-    manifest = _cluster_manifest(operators)
+    manifest = cluster_manifest(operators)
     webhooks = operators.topology_webhooks
-    release = _load_release(manifest, webhooks)
+    release = load_release(manifest, webhooks)
     return OperatorArgs(
         objects=_with_own_certificates(_copy_manifest(_load_objects(manifest)), "cluster-operator"),
         image=images.cluster_operator,
@@ -90,9 +90,9 @@ def cluster_operator_args(operators: Operators, images: Images) -> OperatorArgs:
 
 
 def topology_operator_args(operators: Operators, images: Images) -> OperatorArgs:
-    manifest = _topology_manifest(operators)
+    manifest = topology_manifest(operators)
     webhooks = operators.topology_webhooks
-    release = _load_release(manifest, webhooks)
+    release = load_release(manifest, webhooks)
     return OperatorArgs(
         objects=_copy_manifest(_load_objects(manifest)),
         image=images.topology_operator,
@@ -112,11 +112,11 @@ def topology_operator_args(operators: Operators, images: Images) -> OperatorArgs
     )
 
 
-def _cluster_manifest(operators: Operators) -> Manifest:
+def cluster_manifest(operators: Operators) -> Manifest:
     return Manifest("clusterOperatorManifest", operators.cluster_manifest, operators.cluster_sha256)
 
 
-def _topology_manifest(operators: Operators) -> Manifest:
+def topology_manifest(operators: Operators) -> Manifest:
     return Manifest("topologyOperatorManifest", operators.topology_manifest, operators.topology_sha256)
 
 
@@ -127,7 +127,7 @@ def _load_objects(manifest: Manifest) -> list[KubernetesObject]:
 
 
 @cache
-def _load_release(manifest: Manifest, webhooks: bool) -> OperatorRelease:
+def load_release(manifest: Manifest, webhooks: bool) -> OperatorRelease:
     """Cached, because NetworkPolicies, monitors and users all ask. The checksum fixes the manifest's content."""
     return parse_release(manifest.key, _load_objects(manifest), with_cert_manager=webhooks)
 

@@ -30,7 +30,7 @@ def tolerations(domain: pulumi.Input[str]) -> list[core.TolerationArgs]:
     return [core.TolerationArgs(key=DOMAIN, operator="Equal", value=domain, effect="NoSchedule")]
 
 
-def _fast_eviction_tolerations() -> list[core.TolerationArgs]:
+def fast_eviction_tolerations() -> list[core.TolerationArgs]:
     """Returns tolerations that replace a single pod 10 s after its node has failed, instead of after five minutes."""
     return [
         core.TolerationArgs(
@@ -45,9 +45,7 @@ def one_per_node(labels: Mapping[str, pulumi.Input[str]]) -> core.PodAntiAffinit
     return core.PodAntiAffinityArgs(required_during_scheduling_ignored_during_execution=[term])
 
 
-def _with_pod_affinity(
-    labels: Mapping[str, pulumi.Input[str]], affinity: core.AffinityArgs | None
-) -> core.AffinityArgs:
+def with_pod_affinity(labels: Mapping[str, pulumi.Input[str]], affinity: core.AffinityArgs | None) -> core.AffinityArgs:
     """Adds to ``affinity`` that a pod runs on the node of the pods with these labels. The first one runs anywhere."""
     term = core.PodAffinityTermArgs(label_selector=LabelSelectorArgs(match_labels=labels), topology_key=HOSTNAME)
     return core.AffinityArgs(

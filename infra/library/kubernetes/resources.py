@@ -39,7 +39,7 @@ def quantity(name: str, value: str) -> float:
         raise SettingsError(f"{name}: {error}") from error
 
 
-_check_quantity = when_known(quantity)
+check_quantity = when_known(quantity)
 
 
 def amount(quantity: str) -> float:

@@ -12,7 +12,7 @@ from .._inputs import InputList, InputMap, reshape
 from ._dns import build_dns_config
 from .disruption import one_at_a_time
 from .labels import labels, metadata_of, selector
-from .placement import _with_pod_affinity, off_nodes, spread
+from .placement import off_nodes, spread, with_pod_affinity
 from .probes import METRICS, Port, by_connection, by_http
 from .resources import DISK_REQUEST, Resources, requirements
 from .security import APP_UID, container_context, pod_context
@@ -64,7 +64,7 @@ NEVER_TWO = None
 """For singletons: the old pod terminates before the new one starts."""
 
 
-def _worker_rollout(surge: bool) -> Rollout:
+def worker_rollout(surge: bool) -> Rollout:
     return KEEP_ALL if surge else REPLACE_ONE
 
 
@@ -87,7 +87,7 @@ class Probes:
 
 
 @dataclass(frozen=True, kw_only=True)
-class _PortProbes:
+class PortProbes:
     """Probes for a server without this project's health pages. It is alive while its port accepts connections."""
 
     startup_seconds: int
@@ -177,7 +177,7 @@ class WorkloadArgs(PodArgs):
     most_replicas: int | None = None
     """The autoscaler's maximum, with ``replicas`` as its minimum. None means that there is no autoscaler."""
     rollout: Rollout | None = REPLACE_ONE
-    probes: Probes | _PortProbes = CONSUMER
+    probes: Probes | PortProbes = CONSUMER
     min_ready_seconds: int = 0
     """How long a new pod must stay ready before an update removes an old one."""
     grace_seconds: pulumi.Input[int] = GRACE_SECONDS
@@ -245,7 +245,7 @@ def _is_spread(args: WorkloadArgs) -> bool:
     return most_pods(args) > 1 and not args.node_group
 
 
-def _node_group_label(args: PodArgs) -> dict[str, str]:
+def node_group_label(args: PodArgs) -> dict[str, str]:
     return {_NODE_GROUP: args.node_group} if args.node_group else {}
 
 
@@ -258,7 +258,7 @@ def deployment_spec(name: str, args: WorkloadArgs) -> apps.DeploymentSpecArgs:
         replicas=args.replicas if args.most_replicas is None else None,
         rollout=args.rollout,
         annotations=args.pod_annotations,
-        more_labels={**args.pod_labels, **_node_group_label(args)},
+        more_labels={**args.pod_labels, **node_group_label(args)},
     )
     spec.min_ready_seconds = args.min_ready_seconds or None
     return spec
@@ -327,7 +327,7 @@ def app_pod_spec(name: str, args: PodArgs, container: core.ContainerArgs) -> cor
     spec.tolerations = list(args.tolerations) or None
     spec.affinity = args.affinity or spec.affinity
     if args.node_group:
-        spec.affinity = _with_pod_affinity(_node_group_label(args), args.affinity or off_nodes(args.avoid_domain))
+        spec.affinity = with_pod_affinity(node_group_label(args), args.affinity or off_nodes(args.avoid_domain))
     return spec
 
 

@@ -20,11 +20,11 @@ from ..kubernetes.security import APP_UID, pod_context
 from ..stores.store import volume_claim
 from ._versions import ASSUMED_ALERTMANAGER, choose_version
 from .objects import MonitoringObject
-from .prometheus import _build_anti_affinity
+from .prometheus import build_anti_affinity
 from .receivers import AlertReceivers
-from .rules import Alert, Severity, _declare_rules, warning
-from .targets import _ALERTMANAGER as NAME
-from .targets import PROMETHEUS, _declare_monitor, endpoint
+from .rules import Alert, Severity, declare_rules, warning
+from .targets import ALERTMANAGER as NAME
+from .targets import PROMETHEUS, declare_monitor, endpoint
 
 PORT = 9093
 GOSSIP_PORT = 9094
@@ -109,10 +109,10 @@ class Alertmanager(pulumi.ComponentResource):
         )
         if args.replicas > 1:
             one_at_a_time(name, metadata, pods, child)
-        _declare_monitor(
+        declare_monitor(
             NAME, args.namespace, pods, [endpoint("web")], release=args.release, opts=child, resource_name=name
         )
-        _declare_rules(NAME, args.namespace, {NAME: [UNDELIVERED]}, args.runbooks, args.release, child, name)
+        declare_rules(NAME, args.namespace, {NAME: [UNDELIVERED]}, args.runbooks, args.release, child, name)
         self.register_outputs({})
 
 
@@ -148,7 +148,7 @@ def _build_spec(args: AlertmanagerArgs) -> dict[str, Any]:
         "automountServiceAccountToken": False,
         "securityContext": pod_context(uid=APP_UID, fs_group=APP_UID),
         "priorityClassName": args.storage.priority_class or None,
-        "affinity": _build_anti_affinity(selector(NAME, NAME), args.replicas, args.avoid_domain),
+        "affinity": build_anti_affinity(selector(NAME, NAME), args.replicas, args.avoid_domain),
         "resources": requirements(RESOURCES),
         # Silences survive a pod restart, and are deleted with the Alertmanager.
         "storage": {"volumeClaimTemplate": {"spec": volume_claim(args.storage, STORAGE)}},

@@ -8,10 +8,10 @@ import pulumi
 
 from .._inputs import InputMap, derive
 from ..cluster import Cluster
-from .dashboards import _declare_dashboard
+from .dashboards import declare_dashboard
 from .panels import Dashboard, Panel
-from .rules import Alert, _declare_rules
-from .targets import _declare_monitor
+from .rules import Alert, declare_rules
+from .targets import declare_monitor
 
 
 @dataclass(frozen=True)
@@ -35,7 +35,7 @@ class ComponentMonitoring:
         where: pulumi.Input[str] = "",
     ) -> None:
         """Declares a ServiceMonitor. ``where`` is the namespace of the Services, if it is not the component's."""
-        _declare_monitor(
+        declare_monitor(
             f"{self.name}-{part}",
             self.namespace,
             services,
@@ -54,7 +54,7 @@ class ComponentMonitoring:
 
         rules = derive(build_group, groups, self.namespace)
         release = self.cluster.prometheus_release
-        _declare_rules(self._title, self.namespace, rules, self.cluster.runbooks, release, self.after_operator)
+        declare_rules(self._title, self.namespace, rules, self.cluster.runbooks, release, self.after_operator)
 
     def declare_dashboard(self, kind: str, *groups: pulumi.Input[Iterable[Panel]]) -> None:
         def build_dashboard(known: Sequence[Iterable[Panel]], namespace: str) -> Dashboard:
@@ -63,7 +63,7 @@ class ComponentMonitoring:
             return Dashboard(name=f"{namespace}_{self._title}", title=f"{kind} {namespace}/{self.name}", panels=panels)
 
         dashboard = derive(build_dashboard, groups, self.namespace)
-        _declare_dashboard(f"{self._title}-dashboard", self.namespace, dashboard, self.opts, called=self._title)
+        declare_dashboard(f"{self._title}-dashboard", self.namespace, dashboard, self.opts, called=self._title)
 
     @property
     def after_operator(self) -> pulumi.ResourceOptions:

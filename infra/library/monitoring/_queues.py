@@ -14,9 +14,9 @@ from ..rabbitmq.cluster import METRICS_PORT_NAME
 from ._component import ComponentMonitoring
 from ._held_dead_letters import build_held_alert
 from .panels import Panel, Unit
-from .queries import _build_job_selector, _build_queue_matcher
+from .queries import build_job_selector, build_queue_matcher
 from .rules import Alert, critical, warning
-from .targets import QUEUE_FAMILIES, _build_job_relabeling, _per_queue_endpoint, endpoint
+from .targets import QUEUE_FAMILIES, build_job_relabeling, endpoint, per_queue_endpoint
 
 _NEARLY_FULL = 0.9
 _ACKED = "rabbitmq_detailed_queue_messages_acked_total"
@@ -72,14 +72,14 @@ class WatchedQueues:
         """Returns an endpoint that uses the pods' port, because a TLS broker's Service may list only the TLS port."""
         needs_bytes = self.capacities or self.may_delay
         families = (*QUEUE_FAMILIES, "queue_delivery_metrics", *(["queue_metrics"] if needs_bytes else []))
-        page = endpoint(METRICS_PORT_NAME) | _per_queue_endpoint(vhost, families)
+        page = endpoint(METRICS_PORT_NAME) | per_queue_endpoint(vhost, families)
         page["targetPort"] = page.pop("port")
         kept = "|".join((*map(re.escape, self.names), *self.patterns))
         return page | {
             # The brokers' headless Service has the same labels, and leads to the same pods.
             "relabelings": [
                 _build_keep_relabeling("__meta_kubernetes_service_name", re.escape(broker)),
-                _build_job_relabeling(job),
+                build_job_relabeling(job),
             ],
             # Clients can declare temporary queues with new names, each of which would be a new series.
             "metricRelabelings": [_build_keep_relabeling("queue", kept)],
@@ -136,7 +136,7 @@ class WatchedQueues:
     def _build_stuck_alert(self, job: str) -> Alert:
         """Requires a counter that stands still. A missing one proves nothing: not every protocol has it."""
         wording = self.wording
-        acked = _build_job_selector(_ACKED, job, _build_queue_matcher(self.prompt))
+        acked = build_job_selector(_ACKED, job, build_queue_matcher(self.prompt))
         held = _query_queues(job, "messages_unacked", self.prompt)
         return warning(
             name=f"{wording.alert_prefix}ConsumersStuck",
@@ -187,24 +187,24 @@ class WatchedQueues:
             ("delivered again", "redelivered", f"Their {consumer} was stopped or lost before it finished them."),
         ):
             metric = f"rabbitmq_detailed_queue_messages_{event}_total"
-            rate = f"sum by (queue) (rate({_build_job_selector(metric, job, _build_queue_matcher(self.work))}[5m]))"
+            rate = f"sum by (queue) (rate({build_job_selector(metric, job, build_queue_matcher(self.work))}[5m]))"
             yield Panel(f"{subject} are {verb}", Unit.PER_SECOND, {"{{queue}}": rate}, description)
 
 
 def build_gauge_query(job: str, metric: str, matcher: str) -> str:
     """Returns one value per queue. The leader reports it, and a former leader may keep reporting a stale value."""
-    return f"max by (queue) ({_build_job_selector(f'rabbitmq_detailed_queue_{metric}', job, matcher)})"
+    return f"max by (queue) ({build_job_selector(f'rabbitmq_detailed_queue_{metric}', job, matcher)})"
 
 
 def _query_queues(job: str, metric: str, queues: Sequence[str]) -> str:
-    return build_gauge_query(job, metric, _build_queue_matcher(queues))
+    return build_gauge_query(job, metric, build_queue_matcher(queues))
 
 
 def _query_undelivered(job: str, queues: Sequence[str], *, is_in_bytes: bool = False) -> str:
     """Counts what no consumer holds: ready and delayed messages, and dead letters that have not left yet."""
     unit = "_bytes" if is_in_bytes else ""
     total, unacked = (
-        _build_job_selector(f"rabbitmq_detailed_queue_{metric}{unit}", job, _build_queue_matcher(queues))
+        build_job_selector(f"rabbitmq_detailed_queue_{metric}{unit}", job, build_queue_matcher(queues))
         for metric in ("messages", "messages_unacked")
     )
     return f"max by (queue) ({total} - {unacked})"

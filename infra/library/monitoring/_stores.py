@@ -12,9 +12,9 @@ from ..cluster import Cluster
 from ..kubernetes.flows import Pods
 from ..kubernetes.probes import METRICS
 from ._component import ComponentMonitoring
-from .queries import _build_job_selector
+from .queries import build_job_selector
 from .rules import Alert, critical, warning
-from .targets import Target, _build_job_relabeling, _declare_service, endpoint
+from .targets import Target, build_job_relabeling, declare_service, endpoint
 
 POSTGRES_METRICS_PORT = 9187
 
@@ -64,8 +64,8 @@ def _declare_service_monitor(
     job = watch.job_label(part)
     watch.declare_monitor(
         part,
-        _declare_service(target, watch.opts),
-        endpoint(METRICS.name) | {"relabelings": [_build_job_relabeling(job)]},
+        declare_service(target, watch.opts),
+        endpoint(METRICS.name) | {"relabelings": [build_job_relabeling(job)]},
     )
     return job
 
@@ -76,8 +76,8 @@ def _count_or_zero(series: str) -> str:
 
 def build_redis_alerts(servers: str, sentinels: str, pods: int, *matchers: str) -> Iterator[Alert]:
     """Yields the Redis alerts. ``servers`` and ``sentinels`` are ``job`` labels, which ``matchers`` narrow down."""
-    primaries = _build_job_selector("redis_instance_info", servers, *matchers, 'role="master"')
-    replicas = _count_or_zero(f"{_build_job_selector('redis_master_link_up', servers, *matchers)} == 1")
+    primaries = build_job_selector("redis_instance_info", servers, *matchers, 'role="master"')
+    replicas = _count_or_zero(f"{build_job_selector('redis_master_link_up', servers, *matchers)} == 1")
     yield critical(
         name="RedisWithoutPrimary",
         expr=f"{_count_or_zero(primaries)} == 0",
@@ -100,7 +100,7 @@ def build_redis_alerts(servers: str, sentinels: str, pods: int, *matchers: str) 
         description="Another failure may stop all writes.",
     )
     # Each Sentinel reports whether it reaches enough others for the quorum and for the election.
-    status = _build_job_selector("redis_sentinel_master_ckquorum_status", sentinels, *matchers)
+    status = build_job_selector("redis_sentinel_master_ckquorum_status", sentinels, *matchers)
     with_quorum = _count_or_zero(f"{status} == 1")
     yield critical(
         name="SentinelsWithoutQuorum",
@@ -121,9 +121,9 @@ def build_redis_alerts(servers: str, sentinels: str, pods: int, *matchers: str) 
 def build_postgres_alerts(job: str, name: str, instances: int, backup_max_age_hours: int) -> Iterator[Alert]:
     # An instance that is down or fenced keeps exporting the results of its last queries.
     primary = (
-        f"({_build_job_selector('cnpg_pg_replication_in_recovery', job)} == 0"
-        f" and on (pod) {_build_job_selector('cnpg_collector_up', job)} == 1"
-        f" unless on (pod) {_build_job_selector('cnpg_collector_fencing_on', job)} == 1)"
+        f"({build_job_selector('cnpg_pg_replication_in_recovery', job)} == 0"
+        f" and on (pod) {build_job_selector('cnpg_collector_up', job)} == 1"
+        f" unless on (pod) {build_job_selector('cnpg_collector_fencing_on', job)} == 1)"
     )
     yield critical(
         name="PostgresWithoutPrimary",
@@ -140,7 +140,7 @@ def build_postgres_alerts(job: str, name: str, instances: int, backup_max_age_ho
 
 def _build_standby_alerts(job: str, name: str, instances: int, primary: str) -> Iterator[Alert]:
     # Match the instances by name, because Debezium and pg_basebackup are replication clients too.
-    senders = _build_job_selector("cnpg_pg_stat_replication_backend_start", job, f'application_name=~"{name}-[0-9]+"')
+    senders = build_job_selector("cnpg_pg_stat_replication_backend_start", job, f'application_name=~"{name}-[0-9]+"')
     standbys = _count_or_zero(f"{senders} and on (pod) {primary}")
     yield critical(
         name="PostgresWithoutStandby",
@@ -161,7 +161,7 @@ def _build_standby_alerts(job: str, name: str, instances: int, primary: str) -> 
 
 def _build_backup_alerts(job: str, max_age_hours: int, primary: str) -> Iterator[Alert]:
     # The timestamp is 0 before the first backup, so that backup must finish within the alert's 30 minutes.
-    last = f"(max({_build_job_selector('cnpg_collector_last_available_backup_timestamp', job)}) or vector(0))"
+    last = f"(max({build_job_selector('cnpg_collector_last_available_backup_timestamp', job)}) or vector(0))"
     yield warning(
         name="BackupTooOld",
         expr=f"time() - {last} > ${{hours}} * 3600",
@@ -171,7 +171,7 @@ def _build_backup_alerts(job: str, max_age_hours: int, primary: str) -> Iterator
         description="A restore would begin at an older backup, if there is one.",
     )
     failed, archived = (
-        _build_job_selector(f"cnpg_pg_stat_archiver_last_{outcome}_time", job) for outcome in ("failed", "archived")
+        build_job_selector(f"cnpg_pg_stat_archiver_last_{outcome}_time", job) for outcome in ("failed", "archived")
     )
     yield critical(
         name="WalArchivingFails",

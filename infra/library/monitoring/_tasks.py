@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from .panels import Panel, Unit, quantiles
-from .queries import _build_job_selector
+from .queries import build_job_selector
 from .rules import Alert, warning
 
 FLOWER_PORT = 5555
@@ -31,6 +31,6 @@ def build_task_panels(job: str) -> Iterator[Panel]:
 
 def _count_events(job: str, kinds: str, window: str) -> str:
     """Counts recent events by task. A series starts at its first event, which ``increase`` alone would miss."""
-    events = _build_job_selector("flower_events_total", job, f'type=~"task-({kinds})"')
+    events = build_job_selector("flower_events_total", job, f'type=~"task-({kinds})"')
     new = f"max_over_time({events}[{window}]) unless last_over_time({events}[1h] offset {window})"
     return f"sum by (task) (({new}) or increase({events}[{window}]))"

@@ -10,9 +10,9 @@ from ..kubernetes.labels import selector
 from ..rabbitmq.cluster import METRICS_PORT_NAME
 from ._component import ComponentMonitoring
 from .panels import Panel, Unit
-from .queries import _build_job_selector
+from .queries import build_job_selector
 from .rules import Alert, critical, warning
-from .targets import _build_job_relabeling, endpoint
+from .targets import build_job_relabeling, endpoint
 
 CERTIFICATE_DAYS = 14
 _MEMORY_HIGH = 0.8
@@ -35,21 +35,21 @@ def watch_brokers(
     watch.declare_monitor(
         "brokers",
         selector(name, "rabbitmq"),
-        endpoint(METRICS_PORT_NAME) | {"relabelings": [_build_job_relabeling(job)]},
+        endpoint(METRICS_PORT_NAME) | {"relabelings": [build_job_relabeling(job)]},
     )
     waiting = "publishers and consumers wait"
     watch.declare_alerts(
-        derive(_missing_broker_alerts, job, replicas, waiting),
-        derive(_resource_alarm_alerts, job, "Consumers keep working."),
-        derive(_resource_warning_alerts, job),
-        derive(lambda known: [_certificate_expiry_alert(known)], namespace),
+        derive(missing_broker_alerts, job, replicas, waiting),
+        derive(resource_alarm_alerts, job, "Consumers keep working."),
+        derive(resource_warning_alerts, job),
+        derive(lambda known: [certificate_expiry_alert(known)], namespace),
     )
-    watch.declare_dashboard("RabbitMQ", derive(_build_broker_panels, job, job))
+    watch.declare_dashboard("RabbitMQ", derive(build_broker_panels, job, job))
 
 
-def _missing_broker_alerts(job: str, brokers: int, impact: str, *matchers: str) -> Iterator[Alert]:
+def missing_broker_alerts(job: str, brokers: int, impact: str, *matchers: str) -> Iterator[Alert]:
     """Yields the alerts for missing brokers. A broker that Prometheus cannot reach counts as down."""
-    up = f"(sum({_build_job_selector('up', job, *matchers)}) or vector(0))"
+    up = f"(sum({build_job_selector('up', job, *matchers)}) or vector(0))"
     majority = brokers // 2 + 1
     yield critical(
         name="NoMajority",
@@ -69,25 +69,25 @@ def _missing_broker_alerts(job: str, brokers: int, impact: str, *matchers: str) 
     )
 
 
-def _resource_alarm_alerts(job: str, impact: str, *matchers: str) -> Iterator[Alert]:
+def resource_alarm_alerts(job: str, impact: str, *matchers: str) -> Iterator[Alert]:
     for name, metric, resource in (
         ("MemoryAlarm", "rabbitmq_alarms_memory_used_watermark", "memory"),
         ("DiskAlarm", "rabbitmq_alarms_free_disk_space_watermark", "disk space"),
     ):
         yield critical(
             name=name,
-            expr=f"max by (pod) ({_build_job_selector(metric, job, *matchers)}) > 0",
+            expr=f"max by (pod) ({build_job_selector(metric, job, *matchers)}) > 0",
             lasting="15s",
             summary=f"{{{{ $labels.pod }}}} is low on {resource}",
             description=f"All brokers block all publishers until the alarm clears. {impact}",
         )
 
 
-def _resource_warning_alerts(job: str, *matchers: str) -> Iterator[Alert]:
+def resource_warning_alerts(job: str, *matchers: str) -> Iterator[Alert]:
     """Yields the alerts that precede the alarms. They use the thresholds that each broker reports."""
 
     def select(metric: str) -> str:
-        return _build_job_selector(f"rabbitmq_{metric}_bytes", job, *matchers)
+        return build_job_selector(f"rabbitmq_{metric}_bytes", job, *matchers)
 
     yield warning(
         name="BrokerMemoryHigh",
@@ -107,7 +107,7 @@ def _resource_warning_alerts(job: str, *matchers: str) -> Iterator[Alert]:
     )
 
 
-def _certificate_expiry_alert(*namespaces: str) -> Alert:
+def certificate_expiry_alert(*namespaces: str) -> Alert:
     """Returns an alert that needs cert-manager's metrics, because the brokers do not report their certificates.
 
     Unless its monitor sets ``honorLabels``, ``namespace`` is cert-manager's own, and the certificate's is in
@@ -127,17 +127,17 @@ def _certificate_expiry_alert(*namespaces: str) -> Alert:
     )
 
 
-def _build_broker_panels(job: str, measured_by: str, queue_panels: Sequence[Panel] = ()) -> tuple[Panel, ...]:
+def build_broker_panels(job: str, measured_by: str, queue_panels: Sequence[Panel] = ()) -> tuple[Panel, ...]:
     """Returns the panels. ``job`` counts the brokers. An empty ``measured_by`` shows every broker in the cluster."""
 
     def broker_metric(metric: str) -> str:
-        return _build_job_selector(f"rabbitmq_{metric}", measured_by)
+        return build_job_selector(f"rabbitmq_{metric}", measured_by)
 
     def build_rate_query(event: str) -> str:
         return f"sum(rate({broker_metric(f'global_messages_{event}_total')}[5m]))"
 
     return (
-        Panel("Brokers that answer", Unit.COUNT, {"up": f"sum({_build_job_selector('up', job)})"}),
+        Panel("Brokers that answer", Unit.COUNT, {"up": f"sum({build_job_selector('up', job)})"}),
         Panel(
             "Alarms",
             Unit.COUNT,

@@ -16,9 +16,9 @@ from ._component import ComponentMonitoring
 from ._queues import WatchedQueues, Wording, build_gauge_query
 from ._tasks import build_task_alert, build_task_panels
 from .panels import Panel, Unit
-from .queries import _build_job_selector
+from .queries import build_job_selector
 from .rules import Alert, critical, warning
-from .targets import Target, _build_job_relabeling, _declare_service, endpoint
+from .targets import Target, build_job_relabeling, declare_service, endpoint
 
 _DELAYS = "celery_delayed_[0-9]+"
 """The queues in which Celery keeps tasks with a countdown, an ETA or a retry's delay."""
@@ -61,15 +61,15 @@ def watch_app(
     if redis is not None:
         results = watch.job_label("results")
         target = Target(name=f"{name}-results", namespace=redis.namespace, pods=dict(redis.labels), port=METRICS.name)
-        relabelled = endpoint(METRICS.name) | {"relabelings": [_build_job_relabeling(results)]}
-        watch.declare_monitor("results", _declare_service(target, opts), relabelled, redis.namespace)
+        relabelled = endpoint(METRICS.name) | {"relabelings": [build_job_relabeling(results)]}
+        watch.declare_monitor("results", declare_service(target, opts), relabelled, redis.namespace)
         alerts.append(derive(_build_result_alerts, results))
         panels.append(derive(_build_result_panels, results))
     if flower is not None:
         tasks = watch.job_label("tasks")
         target = Target(name=f"{name}-tasks", namespace=namespace, pods=flower, port=cast(int, METRICS.number))
-        scraped = endpoint(METRICS.name) | {"relabelings": [_build_job_relabeling(tasks)]}
-        watch.declare_monitor("tasks", _declare_service(target, opts), scraped)
+        scraped = endpoint(METRICS.name) | {"relabelings": [build_job_relabeling(tasks)]}
+        watch.declare_monitor("tasks", declare_service(target, opts), scraped)
         alerts.append(derive(lambda known: [build_task_alert(known)], tasks))
         panels.append(derive(build_task_panels, tasks))
     watch.declare_alerts(*alerts)
@@ -80,7 +80,7 @@ def _build_result_alerts(job: str) -> Iterator[Alert]:
     used, limit = _build_memory_queries(job)
     yield critical(
         name="CeleryResultsDown",
-        expr=f"(max({_build_job_selector('redis_up', job)}) or vector(0)) == 0",
+        expr=f"(max({build_job_selector('redis_up', job)}) or vector(0)) == 0",
         lasting="2m",
         summary="The app's Redis result backend is not responding",
         description="Results can be neither stored nor read, and chords do not finish.",
@@ -96,8 +96,8 @@ def _build_result_alerts(job: str) -> Iterator[Alert]:
 
 def _build_memory_queries(job: str) -> tuple[str, str]:
     return (
-        f"max({_build_job_selector('redis_memory_used_bytes', job)})",
-        f"max({_build_job_selector('redis_memory_max_bytes', job)})",
+        f"max({build_job_selector('redis_memory_used_bytes', job)})",
+        f"max({build_job_selector('redis_memory_max_bytes', job)})",
     )
 
 

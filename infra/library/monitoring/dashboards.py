@@ -12,7 +12,7 @@ FOUND_BY = {"grafana_dashboard": "1"}
 """The default of the sidecar in Grafana's chart."""
 
 
-def _declare_dashboard(
+def declare_dashboard(
     name: str,
     namespace: pulumi.Input[str],
     dashboard: pulumi.Input[Dashboard],

@@ -19,7 +19,7 @@ from ..kubernetes.namespaces import Namespaces, NamespacesArgs
 from ..kubernetes.network import Network, NetworkArgs
 from ..kubernetes.operators import Operator
 from ..kubernetes.probes import METRICS
-from ..kubernetes.resources import Resources, _check_quantity
+from ..kubernetes.resources import Resources, check_quantity
 from ..production import warn_about_missing_receivers
 from ..rabbitmq.cluster import METRICS_PORT
 from . import _alertmanager
@@ -28,7 +28,7 @@ from ._tasks import FLOWER_PORT
 from .operator import operator_args
 from .prometheus import PORT, Prometheus, PrometheusArgs, PrometheusSettings
 from .receivers import AlertReceivers
-from .targets import _ALERTMANAGER, OPERATOR, PROMETHEUS
+from .targets import ALERTMANAGER, OPERATOR, PROMETHEUS
 
 _TYPE = "eco2:monitoring:Monitoring"
 _RESOURCES = Resources(cpu_request="100m", cpu_limit="1", memory_request="256Mi", memory_limit="1Gi")
@@ -135,7 +135,7 @@ class Monitoring(pulumi.ComponentResource):
                 release=cluster.prometheus_release,
                 runbooks=cluster.runbooks,
             )
-            child_name, child = self._name_child(_ALERTMANAGER, operator, network)
+            child_name, child = self._name_child(ALERTMANAGER, operator, network)
             _alertmanager.Alertmanager(sender, child, child_name)
         self.cluster = replace(cluster, prometheus_namespace=name, prometheus_operator=operator)
         self.register_outputs({})
@@ -151,10 +151,10 @@ def _check_arguments(
     name: str, storage: pulumi.Input[str], retention_days: pulumi.Input[int], resources: Resources, ports: Sequence[int]
 ) -> None:
     check_name("The name of Monitoring", name)
-    _check_quantity("Monitoring's storage", storage)
+    check_quantity("Monitoring's storage", storage)
     at_least(1)("Monitoring's retention_days", retention_days)
     for field, value in vars(resources).items():
-        _check_quantity(f"Monitoring's resources.{field}", value)
+        check_quantity(f"Monitoring's resources.{field}", value)
     if is_plain(ports) and not all(isinstance(port, int) and 0 < port < 2**16 for port in ports):
         raise SettingsError(f"Monitoring's metrics_ports must be numbers from 1 to 65535 (got {ports!r}).")
 

@@ -30,7 +30,7 @@ from ..kubernetes.security import APP_UID, pod_context
 from ..stores.store import volume_claim
 from ._versions import ASSUMED_PROMETHEUS, choose_version
 from .objects import MonitoringObject, found_by
-from .targets import _ALERTMANAGER, INTERVAL_SECONDS, PROMETHEUS
+from .targets import ALERTMANAGER, INTERVAL_SECONDS, PROMETHEUS
 
 PORT = 9090
 DISCOVERY = [
@@ -159,7 +159,7 @@ def prometheus_spec(name: str, args: PrometheusArgs) -> dict[str, Any]:
     every = f"{INTERVAL_SECONDS}s"
     own_selector: dict[str, Any] = {"matchLabels": found_by(settings.release)}
     everywhere: dict[str, Any] = {}
-    alerting = {"alertmanagers": [{"namespace": args.namespace, "name": _ALERTMANAGER, "port": "web"}]}
+    alerting = {"alertmanagers": [{"namespace": args.namespace, "name": ALERTMANAGER, "port": "web"}]}
     return {
         "image": args.images.prometheus,
         "imagePullPolicy": args.images.pull_policy,
@@ -169,7 +169,7 @@ def prometheus_spec(name: str, args: PrometheusArgs) -> dict[str, Any]:
         "serviceAccountName": name,
         "securityContext": pod_context(uid=APP_UID, fs_group=APP_UID),
         "priorityClassName": args.storage.priority_class or None,
-        "affinity": _build_anti_affinity(selector(name, PROMETHEUS), args.replicas, args.avoid_domain),
+        "affinity": build_anti_affinity(selector(name, PROMETHEUS), args.replicas, args.avoid_domain),
         "resources": requirements(settings),
         "scrapeInterval": every,
         "evaluationInterval": every,
@@ -189,9 +189,7 @@ def prometheus_spec(name: str, args: PrometheusArgs) -> dict[str, Any]:
     }
 
 
-def _build_anti_affinity(
-    pods: Mapping[str, str], replicas: int, avoid_domain: pulumi.Input[str]
-) -> AffinityArgs | None:
+def build_anti_affinity(pods: Mapping[str, str], replicas: int, avoid_domain: pulumi.Input[str]) -> AffinityArgs | None:
     """Returns an affinity that avoids the brokers' nodes and puts each pod on a different node."""
     affinity = off_nodes(avoid_domain)
     if replicas == 1:

@@ -13,7 +13,7 @@ import pulumi
 
 from .._inputs import InputList, accepts_inputs, derive, reshape
 from ..checks import SettingsError, check_name
-from ..cluster import _are_all_valid, _is_cidr, _is_port
+from ..cluster import are_all_valid, is_cidr, is_port
 from ..kubernetes.flows import INTERNET, Addresses, Namespace
 
 _HTTPS = 443
@@ -42,9 +42,9 @@ class AlertReceivers:
     def __post_init__(self) -> None:
         if not self._urls:
             raise SettingsError("AlertReceivers needs a webhook_url or a slack_url.")
-        if not _are_all_valid(_is_port, self.ports):
+        if not are_all_valid(is_port, self.ports):
             raise SettingsError(f"{self._display_name('ports')} must be numbers from 1 to 65535 (got {self.ports!r}).")
-        if self.cidrs and not _are_all_valid(_is_cidr, self.cidrs):
+        if self.cidrs and not are_all_valid(is_cidr, self.cidrs):
             raise SettingsError(
                 f"{self._display_name('cidrs')} must be ranges such as 10.0.0.0/8 (got {self.cidrs!r})."
             )

@@ -72,7 +72,7 @@ critical = partial(Alert, severity=Severity.CRITICAL)
 warning = partial(Alert, severity=Severity.WARNING)
 
 
-def _build_rule_groups(groups: Mapping[str, Sequence[Rule]], runbooks: str) -> dict[str, Any]:
+def build_rule_groups(groups: Mapping[str, Sequence[Rule]], runbooks: str) -> dict[str, Any]:
     """The ``spec`` of a PrometheusRule, which is also what ``promtool`` reads."""
     return {
         "groups": [
@@ -87,7 +87,7 @@ def format_templates(groups: Mapping[str, Sequence[Rule]]) -> str:
     return json.dumps({alert.name: alert.templates for alert in alerts if alert.parameters})
 
 
-def _declare_rules(
+def declare_rules(
     name: str,
     namespace: pulumi.Input[str],
     groups: pulumi.Input[Mapping[str, Sequence[Rule]]],
@@ -104,6 +104,6 @@ def _declare_rules(
         namespace=namespace,
         labels=rule_labels,
         annotations={ANNOTATION: derive(format_templates, groups)},
-        spec=derive(_build_rule_groups, groups, runbooks),
+        spec=derive(build_rule_groups, groups, runbooks),
         opts=opts,
     )

@@ -25,7 +25,7 @@ https://www.rabbitmq.com/docs/prometheus#detailed-endpoint
 """
 
 PROMETHEUS = "prometheus"
-_ALERTMANAGER = "alertmanager"
+ALERTMANAGER = "alertmanager"
 OPERATOR = "prometheus-operator"
 PROMETHEUS_OPERATOR_PORT = 8080
 
@@ -47,18 +47,18 @@ class Target:
     """The certificate with which Prometheus verifies a secure endpoint. With None, it skips verification."""
 
 
-def _declare_target(row: Target, *, release: pulumi.Input[str], opts: pulumi.ResourceOptions) -> None:
+def declare_target(row: Target, *, release: pulumi.Input[str], opts: pulumi.ResourceOptions) -> None:
     """Declares the Service and the ServiceMonitor, and a token for Prometheus if the target needs one."""
-    services = _declare_service(row, opts)
+    services = declare_service(row, opts)
     scraped = endpoint(METRICS.name)
     if row.is_secure:
         token = _secure_metrics.declare_reader(row.name, row.namespace, opts)
         scraped |= _secure_metrics.endpoint_settings(row.name, row.certificate)
         opts = pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(depends_on=[token]))
-    _declare_monitor(row.name, row.namespace, services, [scraped], release=release, opts=opts)
+    declare_monitor(row.name, row.namespace, services, [scraped], release=release, opts=opts)
 
 
-def _declare_service(row: Target, opts: pulumi.ResourceOptions) -> dict[str, str]:
+def declare_service(row: Target, opts: pulumi.ResourceOptions) -> dict[str, str]:
     """Declares the target's Service, and returns the labels by which a monitor selects it."""
     name = f"{row.name}-metrics"
     annotations = exceptions.annotations("Service", name, row.namespace)
@@ -67,7 +67,7 @@ def _declare_service(row: Target, opts: pulumi.ResourceOptions) -> dict[str, str
     return selector(row.name, row.name)
 
 
-def _declare_monitor(
+def declare_monitor(
     name: str,
     namespace: pulumi.Input[str],
     services: InputMap[str],
@@ -109,11 +109,11 @@ def endpoint(port: str) -> dict[str, Any]:
     return {"port": port, "interval": f"{INTERVAL_SECONDS}s", "scrapeTimeout": f"{TIMEOUT_SECONDS}s"}
 
 
-def _per_queue_endpoint(vhost: str, families: Sequence[str] = QUEUE_FAMILIES) -> dict[str, Any]:
+def per_queue_endpoint(vhost: str, families: Sequence[str] = QUEUE_FAMILIES) -> dict[str, Any]:
     """Returns the endpoint settings that scrape the per-queue metrics of a vhost."""
     return {"path": "/metrics/detailed", "params": {"vhost": [vhost], "family": list(families)}}
 
 
-def _build_job_relabeling(job: pulumi.Input[str]) -> dict[str, pulumi.Input[str]]:
+def build_job_relabeling(job: pulumi.Input[str]) -> dict[str, pulumi.Input[str]]:
     """Returns a relabeling that sets the ``job`` label."""
     return {"action": "replace", "targetLabel": "job", "replacement": job}

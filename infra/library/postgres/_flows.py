@@ -8,7 +8,7 @@ import pulumi
 from .._inputs import derive
 from ..cluster import Cluster
 from ..kubernetes._shared import POSTGRES_NAMESPACE
-from ..kubernetes.flows import _SERVICE_HOST, EVERY_NAMESPACE, Addresses, Flow, Namespace, Peer, Pods
+from ..kubernetes.flows import EVERY_NAMESPACE, SERVICE_HOST, Addresses, Flow, Namespace, Peer, Pods
 from ..kubernetes.operators import WEBHOOK_PORT
 from .backups import Bucket
 
@@ -53,7 +53,7 @@ def _list_bucket_flows(pods: Pods, bucket: Bucket) -> Iterator[Flow]:
 
 
 def _locate_s3(endpoint: str, cidrs: Iterable[str]) -> Peer:
-    service = _SERVICE_HOST.fullmatch(urlsplit(endpoint).hostname or "")
+    service = SERVICE_HOST.fullmatch(urlsplit(endpoint).hostname or "")
     return Namespace(service["namespace"]) if service else Addresses(tuple(cidrs))
 
 

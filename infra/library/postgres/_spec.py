@@ -11,9 +11,9 @@ from .._inputs import InputMap, accepts_inputs, derive, is_plain
 from ..checks import SettingsError
 from ..cluster import Cluster
 from ..kubernetes.placement import HOSTNAME, ZONE, off_nodes
-from ..kubernetes.resources import Resources, _check_quantity, amount, requirements
+from ..kubernetes.resources import Resources, amount, check_quantity, requirements
 from ._flows import instance_pods
-from .backups import Backups, Bucket, Restore, _format_utc
+from .backups import Backups, Bucket, Restore, format_utc
 
 API_GROUP = "postgresql.cnpg.io"
 SUPERUSER = "postgres"
@@ -77,9 +77,9 @@ class Database:
             raise SettingsError(
                 f"instances must be 1, or 3 or more (got {self.instances!r}): with 2, losing either stops all writes."
             )
-        _check_quantity("storage", self.storage)
+        check_quantity("storage", self.storage)
         for argument, value in vars(self.resources).items():
-            _check_quantity(f"resources.{argument}", value)
+            check_quantity(f"resources.{argument}", value)
         for argument in ("database", "owner"):
             if is_plain(value := getattr(self, argument)) and not _IDENTIFIER.fullmatch(value):
                 raise SettingsError(f"{argument} must be at most 63 lowercase letters, digits and _ (got {value!r}).")
@@ -245,7 +245,7 @@ def _build_bootstrap_spec(database: Database) -> Spec:
     initdb = {**owned, **locale, "encoding": "UTF8", "dataChecksums": True}
     match database.source:
         case Restore(bucket=bucket, name=name, time=time):
-            target = {"recoveryTarget": {"targetTime": derive(_format_utc, "time", time)}} if time else {}
+            target = {"recoveryTarget": {"targetTime": derive(format_utc, "time", time)}} if time else {}
             store = {**_object_store_spec(bucket, f"{database.name}-restore"), "serverName": name or database.name}
             return {
                 "bootstrap": {"recovery": {**owned, "source": SOURCE, **target}},

@@ -19,7 +19,7 @@ def check_cluster(old: Inputs, new: Inputs) -> None:
     bootstrap = Change(describe_object(new), _get_bootstrap_settings(old), _get_bootstrap_settings(new))
     for argument in ("database", "owner"):
         bootstrap.require_unchanged(argument, argument, "it is created only at the first start")
-    _check_restore(old, new)
+    check_restore(old, new)
 
 
 def _get_bootstrap_settings(inputs: Inputs) -> Inputs:
@@ -27,7 +27,7 @@ def _get_bootstrap_settings(inputs: Inputs) -> Inputs:
     return dict(methods.get("recovery") or methods["initdb"])
 
 
-def _check_restore(old: Inputs, new: Inputs) -> None:
+def check_restore(old: Inputs, new: Inputs) -> None:
     """Rejects a restore into an existing database. The error omits the bucket's URL, which may be a secret."""
     wanted = get_restore_source(new["spec"])
     if wanted and wanted != get_restore_source(old["spec"]) and not contains_unknowns(list(wanted)):

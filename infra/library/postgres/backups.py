@@ -10,7 +10,7 @@ import pulumi
 from .._errors import warn_once
 from .._inputs import InputList, accepts_inputs, is_plain, when_known
 from ..checks import SettingsError, at_least, check_name
-from ..cluster import _are_all_valid, _is_cidr
+from ..cluster import are_all_valid, is_cidr
 from ..kubernetes.flows import ANYWHERE
 
 _URL = re.compile(r"s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[A-Za-z0-9._=-]+)*/?")
@@ -20,7 +20,7 @@ _CRON_PART = re.compile(r"(?:\*|([0-9]{1,2})(?:-([0-9]{1,2}))?)(?:/[1-9][0-9]?)?
 
 
 @when_known
-def _check_url(name: str, url: str) -> None:
+def check_url(name: str, url: str) -> None:
     if not _URL.fullmatch(str(url)):
         raise SettingsError(f"{name} must be a bucket and a path such as s3://my-backups/prod (got {url!r}).")
 
@@ -29,13 +29,13 @@ def _check_url(name: str, url: str) -> None:
 def _check_bucket_url(url: str) -> None:
     """Only warns about a URL that S3 may accept, because version 0.1.0 deployed an Output unchecked."""
     if _URL.fullmatch(str(url)) or not re.fullmatch(r"s3://[\w.-]{3,}(/.*)?", str(url)):
-        _check_url("url", url)
+        check_url("url", url)
     else:
         warn_once("A Bucket's url has unusual characters. Check that it is like s3://my-backups/prod.")
 
 
 @when_known
-def _check_endpoint(name: str, endpoint: str) -> None:
+def check_endpoint(name: str, endpoint: str) -> None:
     """Validates an S3 endpoint. The error omits the value, which may contain a password."""
     try:
         parts = urlsplit(endpoint)
@@ -47,13 +47,13 @@ def _check_endpoint(name: str, endpoint: str) -> None:
 
 
 @when_known
-def _check_role(name: str, arn: str) -> None:
+def check_role(name: str, arn: str) -> None:
     if arn and not _ROLE.fullmatch(arn):
         raise SettingsError(f"{name} must be like arn:aws:iam::123456789012:role/backups (got {arn!r}).")
 
 
 @when_known
-def _check_schedule(name: str, schedule: str) -> None:
+def check_schedule(name: str, schedule: str) -> None:
     fields = schedule.split()
     if len(fields) != len(_CRON_FIELDS) or not all(map(_is_cron_field, fields, _CRON_FIELDS)):
         raise SettingsError(
@@ -70,7 +70,7 @@ def _is_cron_field(text: str, limits: tuple[int, int]) -> bool:
     )
 
 
-def _format_utc(name: str, time: str) -> str:
+def format_utc(name: str, time: str) -> str:
     """Converts a time to CloudNativePG's format. The time zone is required, because a guess could be hours off."""
     try:
         moment = datetime.fromisoformat(time)
@@ -105,15 +105,15 @@ class Bucket:
 
     def __post_init__(self) -> None:
         _check_bucket_url(self.url)
-        _check_endpoint("endpoint", self.endpoint)
-        _check_role("role_arn", self.role_arn)
+        check_endpoint("endpoint", self.endpoint)
+        check_role("role_arn", self.role_arn)
         if (self.access_key_id == "") != (self.secret_access_key == ""):
             raise SettingsError("A bucket needs both access_key_id and secret_access_key, or neither of them.")
         if self._has_keys and self.role_arn:
             raise SettingsError("A bucket takes either keys or role_arn, and it has both.")
         if self.pod_identity and not self._may_use_pod_identity:
             raise SettingsError("A bucket with pod_identity takes neither keys nor role_arn. Remove them.")
-        if not _are_all_valid(_is_cidr, self.cidrs):
+        if not are_all_valid(is_cidr, self.cidrs):
             raise SettingsError(f"cidrs must be a list of ranges such as 10.0.0.0/8 (got {self.cidrs!r}).")
 
     @property
@@ -140,7 +140,7 @@ class Backups:
     """An alert fires when the last successful base backup is older than this."""
 
     def __post_init__(self) -> None:
-        _check_schedule("schedule", self.schedule)
+        check_schedule("schedule", self.schedule)
         at_least(1)("retention_days", self.retention_days)
         at_least(1)("max_age_hours", self.max_age_hours)
 
@@ -161,4 +161,4 @@ class Restore:
         if self.name:
             check_name("name", self.name)
         if self.time and is_plain(self.time):
-            _format_utc("time", self.time)
+            format_utc("time", self.time)

@@ -14,7 +14,7 @@ from .._children import when_ready
 from .._inputs import InputMap, accepts_inputs, derive, validated
 from .._renames import choose_object_name
 from .._stores import Store
-from ..checks import SettingsError, _as_tuple, check_name
+from ..checks import SettingsError, as_tuple, check_name
 from ..cluster import Cluster
 from ..kubernetes import _priority
 from ..kubernetes._hooks import create_before_update_hook
@@ -157,7 +157,7 @@ class PostgreSQL(Store):
             storage=storage,
             resources=resources,
             parameters=parameters or {},
-            extensions=_as_tuple("extensions", extensions),
+            extensions=as_tuple("extensions", extensions),
             backups=backups,
             source=restore or self._import_source(),
         )
@@ -313,7 +313,7 @@ def _ready_conditions(database: _spec.Database) -> str:
 def _check_names(name: str, namespace: object, clients: Sequence[str], operator_namespace: object) -> None:
     check_name("The database's name", name, _LONGEST_NAME)
     check_name("namespace", namespace)
-    for client in _as_tuple("clients", clients):
+    for client in as_tuple("clients", clients):
         check_name("Each of clients", client)
     check_name("operator_namespace", operator_namespace)
 

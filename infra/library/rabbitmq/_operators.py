@@ -40,8 +40,8 @@ DEFAULT_RELEASES = OperatorReleases(
 def load_releases(operators: Operators) -> OperatorReleases:
     """Reads both manifests. Raises ``ManifestError``."""
     return OperatorReleases(
-        cluster=manifests._load_release(manifests._cluster_manifest(operators), operators.topology_webhooks),
-        topology=manifests._load_release(manifests._topology_manifest(operators), operators.topology_webhooks),
+        cluster=manifests.load_release(manifests.cluster_manifest(operators), operators.topology_webhooks),
+        topology=manifests.load_release(manifests.topology_manifest(operators), operators.topology_webhooks),
     )
 
 

@@ -26,7 +26,7 @@ _PRIORITY = 100
 _DEAD_LETTER_EXCHANGE = "dead-letter-exchange"
 
 _Part = Exchange | Queue | Binding | Policy
-_Limits = Mapping[str, pulumi.Input[str | int]]
+Limits = Mapping[str, pulumi.Input[str | int]]
 
 
 def retry_queue(queue: str) -> str:
@@ -166,12 +166,12 @@ def _without_short_form(queue: Queue) -> Queue:
     )
 
 
-def _build_limits(queue: Queue, version: Version | None) -> _Limits:
+def _build_limits(queue: Queue, version: Version | None) -> Limits:
     chosen = {} if queue.delivery_limit is None else {"delivery-limit": queue.delivery_limit}
     return {**_build_default_limits(queue), **chosen, **build_redelivery_keys(queue, version), **queue.policy}
 
 
-def _build_dead_letter_limits(queue: Queue, limits: _Limits) -> _Limits:
+def _build_dead_letter_limits(queue: Queue, limits: Limits) -> Limits:
     """Limits the size only if ``queue`` keeps the dead letters that a full dead-letter queue refuses."""
     keeps_refused = all(
         set(list_values(queue, limits, key)) == {QUORUM_LIMITS[key]} for key in ("overflow", "dead-letter-strategy")
@@ -180,12 +180,12 @@ def _build_dead_letter_limits(queue: Queue, limits: _Limits) -> _Limits:
     return {**UNLIMITED_DELIVERIES, **size, **queue.dead_letter_policy}
 
 
-def list_values(queue: Queue, limits: _Limits, key: str) -> list[pulumi.Input[str | int]]:
+def list_values(queue: Queue, limits: Limits, key: str) -> list[pulumi.Input[str | int]]:
     """Returns the values that a setting has in the queue's policy and in its arguments."""
     return [value for value in (limits.get(key), queue.arguments.get(f"x-{key}")) if value is not None]
 
 
-def _build_default_limits(queue: Queue) -> _Limits:
+def _build_default_limits(queue: Queue) -> Limits:
     if not is_work_queue(queue):
         return {}
     limits = dict(QUORUM_LIMITS if queue.type == "quorum" else SIZE_LIMIT)
@@ -198,7 +198,7 @@ def _build_default_limits(queue: Queue) -> _Limits:
     return {key: value for key, value in limits.items() if f"x-{key}" not in queue.arguments}
 
 
-def _build_side_queue(name: str, limits: _Limits) -> Iterator[_Part]:
+def _build_side_queue(name: str, limits: Limits) -> Iterator[_Part]:
     """Yields a quorum queue, its policy, and an exchange of the same name that leads to it."""
     queue = Queue(name=name)
     yield queue
@@ -211,7 +211,7 @@ def _build_fanout(exchange: str, queue: str) -> Iterator[_Part]:
     yield Binding(exchange=exchange, queue=queue)
 
 
-def _build_policy(queue: Queue, limits: _Limits) -> Policy:
+def _build_policy(queue: Queue, limits: Limits) -> Policy:
     return Policy(
         name=policy_name(queue.name),
         pattern=exactly(queue.name),

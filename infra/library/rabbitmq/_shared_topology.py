@@ -19,7 +19,7 @@ from .._errors import SettingsError, log_refusal
 from .._inputs import derive, is_plain
 from ..kubernetes._providers import provider_of
 from ..kubernetes._shared import build_shared_annotations, retain_on_delete
-from ..kubernetes.labels import _input_labels
+from ..kubernetes.labels import input_labels
 from ._deployed import GUIDE, RELEASED, DeployedObject
 from ._identity import Identity, list_fallbacks, name_on_broker
 from ._names import to_label_value, unique_name
@@ -29,7 +29,7 @@ from ._registry import Declaration, Match, current_registry
 from .definitions import Definitions
 from .objects import API_VERSION, RabbitmqObject
 from .routing_check import Contribution
-from .topology import Topology, TopologyArgs, _ObjectPlan
+from .topology import ObjectPlan, Topology, TopologyArgs
 
 
 class SharedTopology(Topology):
@@ -78,7 +78,7 @@ class SharedTopology(Topology):
             "Vhost",
             name=derive(unique_name, name, broker["name"], self.pulumi_resource_name),
             namespace=self._args.namespace,
-            labels=_input_labels(derive(to_label_value, name), "vhost"),
+            labels=input_labels(derive(to_label_value, name), "vhost"),
             annotations=build_shared_annotations(),
             spec={"name": name, **self._vhost_spec, "rabbitmqClusterReference": broker},
             opts=retain_on_delete(pulumi.ResourceOptions(parent=self)),
@@ -95,7 +95,7 @@ class SharedTopology(Topology):
             remedy = "To use another component's vhost, pass create_vhost=False."
             _require_same_settings(subject, {key: first_value}, {key: value}, remedy)
 
-    def _create_object(self, plan: _ObjectPlan) -> RabbitmqObject:
+    def _create_object(self, plan: ObjectPlan) -> RabbitmqObject:
         name = name_on_broker(plan.kind, plan.spec)
         key: tuple[Any, ...] = (provider_of(self), *self._location, plan.kind, name)
         self._specs[plan.kind, name] = plan.spec
@@ -108,7 +108,7 @@ class SharedTopology(Topology):
         self._registry.declarations[key] = Declaration(self.pulumi_resource_name, plan.spec, resource, match)
         return resource
 
-    def _borrow(self, plan: _ObjectPlan, name: str, first: Declaration) -> RabbitmqObject:
+    def _borrow(self, plan: ObjectPlan, name: str, first: Declaration) -> RabbitmqObject:
         subject = f"{first.component} and {self.pulumi_resource_name} declare the {plan.kind.lower()} {name!r}"
         remedy = "To refer to another component's exchange, pass existing=True."
         derive(_require_same_settings, subject, first.spec, plan.spec, remedy)
@@ -118,7 +118,7 @@ class SharedTopology(Topology):
         return first.resource
 
     async def _release_own_duplicates(
-        self, plan: _ObjectPlan, match: pulumi.Output[Match], earlier: pulumi.Output[Any] | None
+        self, plan: ObjectPlan, match: pulumi.Output[Match], earlier: pulumi.Output[Any] | None
     ) -> list[pulumi.Resource]:
         if earlier is not None:
             await earlier.future()
@@ -129,7 +129,7 @@ class SharedTopology(Topology):
                 await resource.urn.future()
         return []
 
-    def _continue_deployed(self, plan: _ObjectPlan, match: pulumi.Output[Match]) -> _ObjectPlan:
+    def _continue_deployed(self, plan: ObjectPlan, match: pulumi.Output[Match]) -> ObjectPlan:
         """Gives the resource the URN and the name of the deployed object, if there is one."""
         kept = pulumi.ResourceOptions(aliases=[match.apply(_choose_alias)], ignore_changes=["metadata.name"])
         defaults = list_explicit_defaults(plan.kind, plan.spec, topology_version_of(self._args.cluster))
@@ -141,7 +141,7 @@ class SharedTopology(Topology):
             opts=pulumi.ResourceOptions.merge(kept, plan.opts),
         )
 
-    async def _match(self, plan: _ObjectPlan, name: str) -> Match:
+    async def _match(self, plan: ObjectPlan, name: str) -> Match:
         if not (vhost := await self._vhost_identity):
             return Match()
         stack, project, parents, _ = str(await self.urn.future()).split("::", 3)
@@ -152,7 +152,7 @@ class SharedTopology(Topology):
             self._release(plan, duplicate, unique_name(plan.resource_name, duplicate.urn) + RELEASED)
         return match
 
-    def _release(self, plan: _ObjectPlan, duplicate: DeployedObject, name: str) -> RabbitmqObject:
+    def _release(self, plan: ObjectPlan, duplicate: DeployedObject, name: str) -> RabbitmqObject:
         """Marks a duplicate as retained, so that the next update can drop it without deleting the object."""
         opts = pulumi.ResourceOptions(
             parent=self, depends_on=plan.opts.depends_on, aliases=[duplicate.urn], ignore_changes=["metadata", "spec"]

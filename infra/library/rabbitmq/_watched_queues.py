@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from ..monitoring._queues import Capacity, WatchedQueues
 from ._dead_letters import dead_letter_queue
-from ._queue_defaults import _Limits, has_dead_letter_queue, is_work_queue, list_values, policy_name, retry_queue
+from ._queue_defaults import Limits, has_dead_letter_queue, is_work_queue, list_values, policy_name, retry_queue
 from .definitions import Definitions, Queue
 
 
@@ -27,7 +27,7 @@ def select_watched_queues(given: Definitions, expanded: Definitions) -> WatchedQ
     )
 
 
-def _pair_limits(expanded: Definitions) -> Iterator[tuple[Queue, _Limits]]:
+def _pair_limits(expanded: Definitions) -> Iterator[tuple[Queue, Limits]]:
     """Yields each queue with the definition of its own policy."""
     policies = {policy.name: policy.definition for policy in expanded.policies}
     return ((queue, policies.get(policy_name(queue.name), {})) for queue in expanded.queues)

@@ -33,8 +33,8 @@ METRICS_PORT = 15692
 METRICS_PORT_NAME = "prometheus"
 """The name that the cluster operator gives this port in the brokers' Service."""
 
-_NEEDED_PLUGINS = ("rabbitmq_prometheus", "rabbitmq_management")
-PLUGINS = (*_NEEDED_PLUGINS, "rabbitmq_shovel")
+NEEDED_PLUGINS = ("rabbitmq_prometheus", "rabbitmq_management")
+PLUGINS = (*NEEDED_PLUGINS, "rabbitmq_shovel")
 """The shovel plugin lets an administrator move messages to another broker."""
 
 _KHEPRI_SETTING = "{forced_feature_flags_on_init, [khepri_db]}"
@@ -177,7 +177,7 @@ class Broker(pulumi.ComponentResource):
             opts=pulumi.ResourceOptions(
                 parent=self,
                 protect=args.storage.protect_data or None,
-                hooks=create_before_update_hook("eco2-broker", _check_update),
+                hooks=create_before_update_hook("eco2-broker", check_update),
                 custom_timeouts=pulumi.CustomTimeouts(
                     create=TIMEOUTS.create,
                     update=f"{_RESTART_MINUTES * args.settings.replicas}m",
@@ -200,7 +200,7 @@ def _startup_probe(image: str) -> dict[str, str]:
     return {"rabbitmq.com/legacy-startup-probe": "true"} if is_older else {}
 
 
-def _check_update(old: Inputs, new: Inputs) -> None:
+def check_update(old: Inputs, new: Inputs) -> None:
     change = Change(describe_object(new), old, new)
     change.require_not_lower("replicas", "spec.replicas", "the operator cannot remove brokers")
     change.check_volume("spec.persistence.storage", "spec.persistence.storageClassName")

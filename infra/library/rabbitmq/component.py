@@ -12,7 +12,7 @@ from .._children import name_child, name_shared, when_ready
 from .._inputs import InputList, accepts_inputs, derive, is_plain, validated, when_known
 from .._program import current_program
 from .._renames import choose_object_name
-from ..checks import SettingsError, _as_tuple, check_certificates, check_name, without_mark
+from ..checks import SettingsError, as_tuple, check_certificates, check_name, without_mark
 from ..cluster import Cluster
 from ..kubernetes import _priority
 from ..kubernetes._providers import has_operators, install_once, on_cluster_of, provider_of
@@ -32,11 +32,11 @@ from ._operators import ClusterReference, load_releases
 from ._ready import Ready
 from .allowed_namespaces import ALL, ClientNamespaces, check_existing_broker
 from .cluster import (
-    _NEEDED_PLUGINS,
     AMQP_PORT,
     AMQPS_PORT,
     MANAGEMENT_PORT,
     METRICS_PORT,
+    NEEDED_PLUGINS,
     Broker,
     BrokerArgs,
     BrokerSettings,
@@ -211,7 +211,7 @@ class RabbitMQ(pulumi.ComponentResource):
                 with ``RabbitMQ``. Each app then adds a policy that allows it. Otherwise leave it off, because the first
                 policy would block all other clients.
         """
-        return _ExistingRabbitMQ(name, namespace, cluster or cluster_from_config(), tls_ca, network_policies, opts)
+        return ExistingRabbitMQ(name, namespace, cluster or cluster_from_config(), tls_ca, network_policies, opts)
 
     @accepts_inputs
     def admit(
@@ -320,7 +320,7 @@ class RabbitMQ(pulumi.ComponentResource):
             releases = load_releases(self.cluster.operators)
             yield from flows.of_operators(self.cluster, releases)
             for brokers in (self.pods, EVERY_NAMESPACE):
-                yield from flows._from_cluster_operator(releases, brokers)
+                yield from flows.from_cluster_operator(releases, brokers)
             yield flows.TO_OTHER_BROKERS
         if self.cluster.prometheus_namespace:
             yield Flow(Namespace(self.cluster.prometheus_namespace), self.pods, (METRICS_PORT,))
@@ -329,7 +329,7 @@ class RabbitMQ(pulumi.ComponentResource):
         return pulumi.ResourceOptions(parent=self, depends_on=list(needed))
 
 
-class _ExistingRabbitMQ(RabbitMQ):
+class ExistingRabbitMQ(RabbitMQ):
     """Has a broker's connection details, and declares no Kubernetes object."""
 
     def __init__(
@@ -370,7 +370,7 @@ def _name_reference(name: pulumi.Input[str], namespace: pulumi.Input[str]) -> st
 
 
 def _add_needed_plugins(plugins: Sequence[str]) -> Sequence[pulumi.Input[str]]:
-    return tuple(dict.fromkeys((*_NEEDED_PLUGINS, *_as_tuple("plugins", plugins))))
+    return tuple(dict.fromkeys((*NEEDED_PLUGINS, *as_tuple("plugins", plugins))))
 
 
 def _check_connection(name: object, namespace: object, tls_ca: object) -> None:
@@ -383,7 +383,7 @@ def _check_connection(name: object, namespace: object, tls_ca: object) -> None:
 def _check_namespaces(allowed: Sequence[str] | None, operators_namespace: object) -> None:
     check_name("operators_namespace", operators_namespace)
     if allowed is not None and not isinstance(allowed, pulumi.Output):
-        for namespace in _as_tuple("allowed_namespaces", allowed):
+        for namespace in as_tuple("allowed_namespaces", allowed):
             if namespace != ALL:
                 check_name("Each of allowed_namespaces", namespace)
 

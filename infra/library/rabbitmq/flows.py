@@ -60,6 +60,6 @@ def of_operators(cluster: Cluster, releases: OperatorReleases = DEFAULT_RELEASES
                 yield Flow(Namespace(cluster.webhook_namespace), operator, (release.webhook_port,))
 
 
-def _from_cluster_operator(releases: OperatorReleases, brokers: Peer) -> Iterator[Flow]:
+def from_cluster_operator(releases: OperatorReleases, brokers: Peer) -> Iterator[Flow]:
     if releases.cluster_operator_calls_brokers:
         yield Flow(CLUSTER_OPERATOR, brokers, (MANAGEMENT_PORT,))

@@ -14,7 +14,7 @@ from .._inputs import InputMap, derive, is_plain, merge_maps, validated
 from ..checks import SettingsError
 from ..kubernetes._hooks import Inputs, create_before_update_hook
 from ..kubernetes._providers import provider_of
-from ..kubernetes.labels import _input_labels
+from ..kubernetes.labels import input_labels
 from ..protection.lifting import unprotect_with
 from ..protection.subjects import QUEUE, Subject, list_broker_subjects
 from . import definitions as own
@@ -55,7 +55,7 @@ class TopologyArgs:
 
 
 @dataclass(frozen=True, kw_only=True)
-class _ObjectPlan:
+class ObjectPlan:
     resource_name: str
     kind: str
     name: pulumi.Input[str]
@@ -182,14 +182,14 @@ class Topology(pulumi.ComponentResource):
             opts = opts.merge(unprotect_with(self._list_subjects(kind, spec["name"])))
         prefix = f"{self._prefix}{kind.lower()}-"
         resource_name, opts = name_child(derive("{}{}".format, prefix, name), prefix + fallback, opts)
-        return self._create_object(_ObjectPlan(resource_name=resource_name, kind=kind, name=name, spec=spec, opts=opts))
+        return self._create_object(ObjectPlan(resource_name=resource_name, kind=kind, name=name, spec=spec, opts=opts))
 
     def _list_subjects(self, kind: str, name: str) -> list[Subject]:
         owner = self.pulumi_resource_name
         served = [Subject(QUEUE, self._args.helpers[name], owner)] if name in self._args.helpers else []
         return [*served, *list_broker_subjects(kind, name, self._queues, owner)]
 
-    def _create_object(self, plan: _ObjectPlan) -> RabbitmqObject:
+    def _create_object(self, plan: ObjectPlan) -> RabbitmqObject:
         args = self._args
         vhost = args.definitions.vhost
         location: dict[str, Any] = {"rabbitmqClusterReference": args.cluster}
@@ -201,7 +201,7 @@ class Topology(pulumi.ComponentResource):
             plan.kind,
             name=plan.name,
             namespace=args.namespace,
-            labels=_input_labels(derive(to_label_value, vhost), plan.kind.lower()),
+            labels=input_labels(derive(to_label_value, vhost), plan.kind.lower()),
             annotations=self._annotate_existing(plan.spec) | accepted,
             spec=merge_maps(plan.spec, plan.extra_fields, location),
             opts=plan.opts,

@@ -12,7 +12,7 @@ from .._inputs import derive
 from ..checks import SettingsError
 from ..kubernetes._passwords import persistent_password
 from ..kubernetes.credentials import FINGERPRINT, fingerprint, secret
-from ..kubernetes.labels import _input_labels
+from ..kubernetes.labels import input_labels
 from ._names import is_object_name, to_label_value
 from ._operators import needs_passwords, topology_version_of
 from ._protocols import Rights
@@ -69,7 +69,7 @@ class User(pulumi.ComponentResource):
             )
         super().__init__("eco2:users:User", name, None, opts)
         self._args = args
-        self._labels = _input_labels(derive(to_label_value, args.vhost), COMPONENT)
+        self._labels = input_labels(derive(to_label_value, args.vhost), COMPONENT)
         qualified = derive("{}.{}".format, service.namespace, service.name)
         self.username = qualified if args.qualified_names else service.name
         self._has_copy = not needs_passwords(topology_version_of(args.cluster))

@@ -27,7 +27,7 @@ from ._queue_defaults import check_short_form, expand_queues, retry_queue
 from ._shared_topology import SharedTopology
 from ._versions import Version, image_version
 from ._watched_queues import select_watched_queues
-from .component import RabbitMQ, _ExistingRabbitMQ
+from .component import ExistingRabbitMQ, RabbitMQ
 from .definitions import Binding, Definitions, Exchange, Policy, Queue
 from .routing_check import parse_accepted
 from .topology import TopologyArgs
@@ -146,7 +146,7 @@ class Vhost(pulumi.ComponentResource):
                 ``False`` to adopt a running vhost, because the operator would clear its description.
             accept: The routing mistakes to keep, as in ``Vhost``.
         """
-        file = read_definitions(Path(path), vhost or "/", supports_mirroring=isinstance(broker, _ExistingRabbitMQ))
+        file = read_definitions(Path(path), vhost or "/", supports_mirroring=isinstance(broker, ExistingRabbitMQ))
         if file.vhost_hint and not vhost:
             raise SettingsError(f"{path}: {file.vhost_hint} To use the default vhost anyway, pass vhost='/'.")
         _report_file(name, path, file, accept)
@@ -262,7 +262,7 @@ class Vhost(pulumi.ComponentResource):
 def _find_version(broker: RabbitMQ) -> Version | None:
     """Returns None for an existing broker, and for an image that is an Output or has no version in its tag."""
     image = broker.cluster.images.rabbitmq
-    return image_version(image) if isinstance(image, str) and not isinstance(broker, _ExistingRabbitMQ) else None
+    return image_version(image) if isinstance(image, str) and not isinstance(broker, ExistingRabbitMQ) else None
 
 
 def _build_vhost_spec(default_queue_type: str, tags: Sequence[str]) -> dict[str, Any]:

@@ -10,7 +10,7 @@ from .._children import when_ready
 from .._inputs import accepts_inputs, derive, validated, when_known
 from .._renames import choose_object_name
 from .._stores import Store, Variable
-from ..checks import _PASSWORD, SettingsError, _as_tuple, check_name
+from ..checks import PASSWORD, SettingsError, as_tuple, check_name
 from ..cluster import Cluster
 from ..kubernetes import _priority
 from ..kubernetes._passwords import persistent_password
@@ -165,7 +165,7 @@ class Redis(Store):
 def _check_names(name: str, namespace: pulumi.Input[str], clients: Sequence[pulumi.Input[str]]) -> None:
     check_name("The name of a Redis", name, replicated.LONGEST_NAME)
     check_name("namespace", namespace)
-    for client in _as_tuple("clients", clients):
+    for client in as_tuple("clients", clients):
         check_name("Each of clients", client)
 
 
@@ -187,7 +187,7 @@ def _build_redis_settings(
     return redis.RedisSettings(
         password=password,
         storage=storage,
-        max_memory=redis._half_of(memory),
+        max_memory=redis.half_of(memory),
         cpu_request="50m",
         cpu_limit="1",
         memory_request=memory,
@@ -196,6 +196,6 @@ def _build_redis_settings(
 
 
 def _validate_password(password: object) -> str:
-    if not isinstance(password, str) or _PASSWORD.fullmatch(password) is None:
+    if not isinstance(password, str) or PASSWORD.fullmatch(password) is None:
         raise SettingsError("password must be 16 or more of the characters A-Z a-z 0-9 . _ ~ + / = -.")
     return password

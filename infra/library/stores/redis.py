@@ -18,8 +18,8 @@ COMPONENT = "redis"
 CONFIG_DIR = "/etc/redis"
 SECRET_DIR = "/run/secrets/redis"
 INCLUDE_KEY = "auth.conf"
-_START = Path(__file__).with_name("redis-start.sh")
-_REWRITE = Path(__file__).with_name("redis-rewrite.sh")
+START = Path(__file__).with_name("redis-start.sh")
+REWRITE = Path(__file__).with_name("redis-rewrite.sh")
 _REWRITE_BYTES = 256 * 2**20
 """Redis loads a file of this size in about a second at startup, even if it contains only small writes."""
 
@@ -76,8 +76,8 @@ def server(args: RedisArgs, name: str = COMPONENT) -> Server:
         port=PORT,
         files={
             "redis.conf": redis_config(args.settings),
-            "start.sh": _START.read_text(),
-            _REWRITE.name: _REWRITE.read_text(),
+            "start.sh": START.read_text(),
+            REWRITE.name: REWRITE.read_text(),
         },
         password=password,
         # Clients read the first key. The server includes the second as a file, which keeps it out of its arguments.
@@ -90,14 +90,14 @@ def server(args: RedisArgs, name: str = COMPONENT) -> Server:
 
 def redis_config(redis: RedisSettings) -> pulumi.Input[str]:
     include = {"include": f"{SECRET_DIR}/{INCLUDE_KEY}"}
-    return derive(lambda memory: _format_redis_config(_build_redis_directives(memory) | include), redis.max_memory)
+    return derive(lambda memory: format_redis_config(build_redis_directives(memory) | include), redis.max_memory)
 
 
-def _half_of(memory: pulumi.Input[str]) -> pulumi.Input[str]:
+def half_of(memory: pulumi.Input[str]) -> pulumi.Input[str]:
     return derive(lambda size: str(int(amount(size) / 2)), memory)
 
 
-def _build_redis_directives(memory: str) -> dict[str, object]:
+def build_redis_directives(memory: str) -> dict[str, object]:
     max_memory = int(amount(memory))
     return {
         "dir": DATA_DIR,
@@ -118,7 +118,7 @@ def _build_redis_directives(memory: str) -> dict[str, object]:
     }
 
 
-def _format_redis_config(directives: dict[str, object]) -> str:
+def format_redis_config(directives: dict[str, object]) -> str:
     return "".join(f"{key} {value}\n" for key, value in directives.items())
 
 

@@ -27,7 +27,7 @@ from .redis import CONFIG_DIR, PORT, Redis, RedisArgs
 from .store import (
     DATA_DIR,
     Server,
-    _declare_stateful_set,
+    declare_stateful_set,
     pod_spec,
     service_spec,
     stateful_set_spec,
@@ -63,7 +63,7 @@ def client_flows(name: str, namespace: pulumi.Input[str], clients: Iterable[Peer
 
 
 def _build_config(max_memory: str) -> str:
-    directives = redis._build_redis_directives(max_memory) | {
+    directives = redis.build_redis_directives(max_memory) | {
         "appenddirname": _AOF_FOLDER,
         # A primary that is cut off stops accepting writes at about the time when it is replaced.
         "min-replicas-to-write": 1,
@@ -75,15 +75,15 @@ def _build_config(max_memory: str) -> str:
         "repl-backlog-size": min(int(amount(max_memory)) // 16, _BACKLOG_BYTES),
         "repl-timeout": 30,
     }
-    return redis._format_redis_config(directives)
+    return redis.format_redis_config(directives)
 
 
 def files(max_memory: pulumi.Input[str]) -> dict[str, pulumi.Input[str]]:
     """Returns the configuration and scripts of servers and Sentinels, keyed by file name."""
     return {
         "redis.conf": derive(_build_config, max_memory),
-        "start.sh": redis._START.read_text().replace(f"{DATA_DIR}/appendonlydir", f"{DATA_DIR}/{_AOF_FOLDER}"),
-        redis._REWRITE.name: redis._REWRITE.read_text(),
+        "start.sh": redis.START.read_text().replace(f"{DATA_DIR}/appendonlydir", f"{DATA_DIR}/{_AOF_FOLDER}"),
+        redis.REWRITE.name: redis.REWRITE.read_text(),
         **{script.name: script.read_text() for script in sorted(_SCRIPTS.glob("*.sh"))},
     }
 
@@ -144,8 +144,8 @@ class _SentinelGroup:
             *self._declare_services(self.sentinels, sentinel),
         ]
         # Start the Sentinels in parallel: two of them must respond before any server starts.
-        sentinels = self._declare_stateful_set(self.sentinels, sentinel, needed, pod_management_policy="Parallel")
-        self._declare_stateful_set(self.servers, server, [*needed, sentinels])
+        sentinels = self.declare_stateful_set(self.sentinels, sentinel, needed, pod_management_policy="Parallel")
+        self.declare_stateful_set(self.servers, server, [*needed, sentinels])
 
     def _network_policies(self) -> Iterator[NetworkPolicy]:
         """Yields the internal policies. Pulumi deletes them last, so a failover still works during a switch to one
@@ -179,7 +179,7 @@ class _SentinelGroup:
         )
         return core.Service(pod_name, metadata=metadata, spec=spec, opts=self._child_options())
 
-    def _declare_stateful_set(
+    def declare_stateful_set(
         self, pods: Pods, kind: Server, needed: Sequence[pulumi.Resource], pod_management_policy: str | None = None
     ) -> apps.StatefulSet:
         pod_labels = dict(pods.labels)
@@ -193,7 +193,7 @@ class _SentinelGroup:
         spec.pod_management_policy = pod_management_policy
         metadata = metadata_of(pods.name, pods.namespace, self.name, kind.component)
         opts = pulumi.ResourceOptions(parent=self.parent, depends_on=needed)
-        stateful_set = _declare_stateful_set(pods.name, self.name, self.args, kind, spec, opts)
+        stateful_set = declare_stateful_set(pods.name, self.name, self.args, kind, spec, opts)
         one_at_a_time(pods.name, metadata, pod_labels, self._child_options())
         return stateful_set
 

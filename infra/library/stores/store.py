@@ -58,10 +58,10 @@ class Server:
 
 def serve(name: str, args: StoreArgs, server: Server, parent: pulumi.Resource) -> None:
     """Declares the store's objects under ``parent``. Clients connect to the Service ``name``."""
-    _declare_service(name, args, server, parent, _declare_store_workload(name, args, server, parent))
+    declare_service(name, args, server, parent, declare_store_workload(name, args, server, parent))
 
 
-def _declare_store_workload(name: str, args: StoreArgs, server: Server, parent: pulumi.Resource) -> apps.StatefulSet:
+def declare_store_workload(name: str, args: StoreArgs, server: Server, parent: pulumi.Resource) -> apps.StatefulSet:
     """Declares all of the store's objects except the clients' Service."""
     headless = f"{name}-headless"
     metadata = metadata_of(name, args.namespace, name, server.component)
@@ -78,10 +78,10 @@ def _declare_store_workload(name: str, args: StoreArgs, server: Server, parent: 
         ),
     ]
     opts = pulumi.ResourceOptions(parent=parent, depends_on=needed, hooks=server.hooks)
-    return _declare_stateful_set(name, name, args, server, stateful_set_spec(name, args, server, headless), opts)
+    return declare_stateful_set(name, name, args, server, stateful_set_spec(name, args, server, headless), opts)
 
 
-def _declare_stateful_set(
+def declare_stateful_set(
     name: str, store: str, args: StoreArgs, server: Server, spec: apps.StatefulSetSpecArgs, opts: pulumi.ResourceOptions
 ) -> apps.StatefulSet:
     """Declares a StatefulSet of the store named ``store``. Its volumes can grow."""
@@ -100,9 +100,7 @@ def _declare_stateful_set(
     return stateful_set
 
 
-def _declare_service(
-    name: str, args: StoreArgs, server: Server, parent: pulumi.Resource, pods: pulumi.Resource
-) -> None:
+def declare_service(name: str, args: StoreArgs, server: Server, parent: pulumi.Resource, pods: pulumi.Resource) -> None:
     metadata = metadata_of(name, args.namespace, name, server.component)
     after_pods = pulumi.ResourceOptions(parent=parent, depends_on=[pods])
     core.Service(name, metadata=metadata, spec=service_spec(name, server), opts=after_pods)

@@ -12,9 +12,9 @@ from ...config.kafka import EventsWorker
 from ...config.services import Api
 from ...library.kubernetes import network
 from ...library.kubernetes.credentials import FINGERPRINT, fingerprint, plain_env
-from ...library.kubernetes.placement import _fast_eviction_tolerations
+from ...library.kubernetes.placement import fast_eviction_tolerations
 from ...library.kubernetes.probes import METRICS
-from ...library.kubernetes.workload import CONSUMER, REPLACE_ONE, _worker_rollout
+from ...library.kubernetes.workload import CONSUMER, REPLACE_ONE, worker_rollout
 from .. import _declared, flows
 from ..app_service import AppService, AppServiceArgs
 from ..character import GRPC
@@ -72,7 +72,7 @@ def worker_args(args: KafkaArgs) -> AppServiceArgs:
     character = {"CHARACTER_HOST": args.character_host, "CHARACTER_PORT": str(GRPC.number)}
     env = [*plain_env(character), *redis_env(args.platform), *state_env(args.api)]
     worker = _declared_client_args(args, WORKER, env, replicas=args.worker.replicas)
-    return replace(worker, rollout=_worker_rollout(args.platform.worker_surge))
+    return replace(worker, rollout=worker_rollout(args.platform.worker_surge))
 
 
 def _declared_client_args(args: KafkaArgs, name: str, env: Sequence[EnvVarArgs], replicas: int = 1) -> AppServiceArgs:
@@ -102,7 +102,7 @@ def client_args(
         probes=CONSUMER,
         resources=args.worker.resources,
         avoid_domain=platform.avoid_domain,
-        tolerations=_fast_eviction_tolerations() if platform.high_availability and replicas == 1 else (),
+        tolerations=fast_eviction_tolerations() if platform.high_availability and replicas == 1 else (),
         env=[
             *plain_env({"KAFKA_BOOTSTRAP_SERVERS": servers(args.kafka)}),
             *identity_env(args.kafka, name),

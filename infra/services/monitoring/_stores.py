@@ -25,18 +25,18 @@ INSTANCE_COUNT = 3
 
 def list_scrape_targets(config: Settings) -> Iterator[Target]:
     """Yields the additional targets. Replicated Redis servers use the same target as a single server."""
-    if config._has_sentinels:
+    if config.has_sentinels:
         yield SENTINELS
-    if config._has_replicated_postgres:
+    if config.has_replicated_postgres:
         yield INSTANCES
 
 
 def build_alert_groups(config: Settings) -> dict[str, Sequence[Rule]]:
     by_group: dict[str, Sequence[Rule]] = {}
-    if config._has_sentinels:
+    if config.has_sentinels:
         own = f'namespace="{namespaces.REDIS}"'
         by_group["eco2-redis"] = list(build_redis_alerts(REDIS.name, SENTINELS.name, replicated.PODS, own))
-    if config._has_replicated_postgres:
+    if config.has_replicated_postgres:
         backup_hours = config.backups.max_age_hours if config.backups._is_enabled else 0
         by_group["eco2-postgres"] = list(build_postgres_alerts(INSTANCES.name, CLUSTER, INSTANCE_COUNT, backup_hours))
     return by_group

@@ -10,14 +10,14 @@ from ...config.monitoring import Alerts
 from ...library._inputs import derive
 from ...library.monitoring._held_dead_letters import build_held_alert
 from ...library.monitoring.brokers import (
-    _certificate_expiry_alert,
-    _missing_broker_alerts,
-    _resource_alarm_alerts,
-    _resource_warning_alerts,
+    certificate_expiry_alert,
+    missing_broker_alerts,
+    resource_alarm_alerts,
+    resource_warning_alerts,
 )
 from ...library.monitoring.objects import RELEASE
 from ...library.monitoring.queries import of_queues
-from ...library.monitoring.rules import Alert, Rule, _declare_rules, critical, warning
+from ...library.monitoring.rules import Alert, Rule, critical, declare_rules, warning
 from .. import namespaces
 from . import burn_rate, queries
 from .queries import PUBLIC, messages_in
@@ -59,7 +59,7 @@ class AlertRules(pulumi.ComponentResource):
         groups = {**build_groups(args.settings, args.brokers, args.broker, args.watched), **args.further}
         labelled = groups if args.own_prometheus else derive(_label_with_namespace, groups, args.namespace)
         child = pulumi.ResourceOptions(parent=self)
-        _declare_rules(name, args.namespace, labelled, args.settings.runbooks, args.release, child)
+        declare_rules(name, args.namespace, labelled, args.settings.runbooks, args.release, child)
         self.register_outputs({})
 
 
@@ -94,7 +94,7 @@ def build_groups(settings: Alerts, brokers: int, broker: str, watched: Sequence[
 
 
 _ANSWERED = 'scan_model_calls_total{outcome="answered"}'
-_MODEL = (
+MODEL = (
     critical(
         name="ModelMisconfigured",
         expr="max by (cause) (scan_model_misconfigured) > 0",
@@ -151,7 +151,7 @@ def load(settings: Alerts) -> Iterator[Alert]:
         summary="{{ $value }} tasks are running",
         description="Nearly all worker threads have been busy for ten minutes. New scans may have to wait.",
     )
-    yield from _MODEL
+    yield from MODEL
     yield critical(
         name="TasksFail",
         expr=f"60 * ((sum({FAILED}) or vector(0)) + (sum({BURIED}) or vector(0))) > ${{threshold}}",
@@ -210,7 +210,7 @@ def messages(settings: Alerts) -> Iterator[Alert]:
     reward = [topology.REWARD_TASK.queue]
     yield warning(
         name="RewardsPending",
-        expr=f"sum({of_queues(queries.READY, reward)}) + sum({queries._waiting_rewards()}) > 0",
+        expr=f"sum({of_queues(queries.READY, reward)}) + sum({queries.waiting_rewards()}) > 0",
         lasting="${seconds}s",
         parameters={"seconds": settings.reward_pending_seconds},
         summary="{{ $value }} rewards are waiting",
@@ -258,7 +258,7 @@ def brokers_alerts(brokers: int, broker: str = "") -> Iterator[Alert]:
     namespace, _, service = broker.partition("/")
     own = (f'namespace="{namespace}"', f'service="{service}"') if broker else ()
     queues = len(queries.ALL_QUEUES)
-    yield from _missing_broker_alerts(BROKER, brokers, "scans wait in the outbox", *own)
+    yield from missing_broker_alerts(BROKER, brokers, "scans wait in the outbox", *own)
     yield critical(
         name="QueueWithoutLeader",
         expr=f"(count({messages_in(queries.ALL_QUEUES)}) or vector(0)) < ${{queues}}",
@@ -267,8 +267,8 @@ def brokers_alerts(brokers: int, broker: str = "") -> Iterator[Alert]:
         summary="Only {{ $value }} queues report metrics",
         description=f"There should be {queues} queues. The others have no leader or were deleted.",
     )
-    yield from _resource_alarm_alerts(BROKER, "Scans wait in the outbox.", *own)
-    yield from _resource_warning_alerts(BROKER, *own)
+    yield from resource_alarm_alerts(BROKER, "Scans wait in the outbox.", *own)
+    yield from resource_warning_alerts(BROKER, *own)
 
 
 MINUTES = "2m"
@@ -317,4 +317,4 @@ TARGET_DOWN = warning(
     description="The pod {{ $labels.pod }} is down, or a NetworkPolicy blocks Prometheus.",
 )
 
-CERTIFICATE_ENDS = _certificate_expiry_alert(namespaces.RABBITMQ, namespaces.OPERATORS)
+CERTIFICATE_ENDS = certificate_expiry_alert(namespaces.RABBITMQ, namespaces.OPERATORS)

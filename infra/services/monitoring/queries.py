@@ -58,7 +58,7 @@ def messages_in(queues: Iterable[str]) -> str:
     return of_queues(MESSAGES, queues)
 
 
-def _waiting_rewards() -> str:
+def waiting_rewards() -> str:
     """Returns the lengths of ``WAITING_REWARDS``, without the retry queues if no reward has been retried lately.
 
     Other tasks share those queues. If the workers' metrics are missing, the queues count.

@@ -17,11 +17,11 @@ from ...library.monitoring.targets import (
     PROMETHEUS,
     PROMETHEUS_OPERATOR_PORT,
     Target,
-    _build_job_relabeling,
-    _declare_monitor,
-    _declare_target,
-    _per_queue_endpoint,
+    build_job_relabeling,
+    declare_monitor,
+    declare_target,
     endpoint,
+    per_queue_endpoint,
 )
 from ...library.rabbitmq._operators import DEFAULT_RELEASES, OperatorReleases
 from ...library.rabbitmq.cluster import METRICS_PORT_NAME
@@ -116,8 +116,8 @@ class Targets(pulumi.ComponentResource):
         super().__init__("eco2:monitoring:Targets", name, None, opts)
         child = pulumi.ResourceOptions(parent=self)
         for row in args.rows:
-            _declare_target(row, release=args.release, opts=child)
-        _declare_monitor(
+            declare_target(row, release=args.release, opts=child)
+        declare_monitor(
             BROKER,
             namespaces.SCAN if args.existing_namespace else namespaces.RABBITMQ,
             # The operator labels the brokers' Service like its pods.
@@ -132,5 +132,5 @@ class Targets(pulumi.ComponentResource):
 
 def broker_endpoints() -> list[dict[str, Any]]:
     """Returns two endpoints on one port. The second has its own ``job``, so that their ``up`` series differ."""
-    queues = _per_queue_endpoint(topology.VHOST) | {"relabelings": [_build_job_relabeling(BROKER_QUEUES)]}
+    queues = per_queue_endpoint(topology.VHOST) | {"relabelings": [build_job_relabeling(BROKER_QUEUES)]}
     return [endpoint(METRICS_PORT_NAME), {**endpoint(METRICS_PORT_NAME), **queues}]

@@ -41,7 +41,7 @@ _REFUSED = {
 
 def make_namespace_check_transformation(config: Settings) -> pulumi.ResourceTransformation:
     """Returns a transformation that adds the annotation and its check to the stores' namespaces."""
-    ownership = {namespaces.POSTGRES: config._has_own_postgres, namespaces.REDIS: config._has_own_redis}
+    ownership = {namespaces.POSTGRES: config.has_own_postgres, namespaces.REDIS: config.has_own_redis}
     form = config.move.direction or (REPLICATED if config.availability.high else SINGLE)
 
     def add_namespace_check(args: pulumi.ResourceTransformationArgs) -> pulumi.ResourceTransformationResult | None:

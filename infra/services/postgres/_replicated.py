@@ -20,10 +20,10 @@ from ...library.postgres import _flows, _operator
 from ...library.postgres._spec import ImportSource
 from ...library.postgres.backups import Backups
 from ...library.postgres.component import PostgreSQL
-from ...library.stores.store import _declare_service, _declare_store_workload
+from ...library.stores.store import declare_service, declare_store_workload
 from ..namespaces import POSTGRES as NAMESPACE
 from . import _guards, _move
-from .postgres_config import DATABASE, LOGICAL_LOG, PORT, USER, _tuning_parameters
+from .postgres_config import DATABASE, LOGICAL_LOG, PORT, USER, tuning_parameters
 from .server import COMPONENT, Postgres, PostgresArgs, server
 
 INSTANCES = _flows.instance_pods(_move.CLUSTER, NAMESPACE)
@@ -31,19 +31,19 @@ _SINGLE = pods_of(NAMESPACE, COMPONENT, COMPONENT)
 
 
 def operator_namespaces(config: Settings) -> list[str]:
-    return [_flows.OPERATOR_NAMESPACE] if config._installs_postgres_operator else []
+    return [_flows.OPERATOR_NAMESPACE] if config.installs_postgres_operator else []
 
 
 def verify_manifest(config: Settings) -> None:
-    if config._installs_postgres_operator:
+    if config.installs_postgres_operator:
         _operator.get_operator_manifest(_cluster_without_prometheus(config)).verified()
 
 
 def adapt_flows(rows: Iterable[Flow], config: Settings, aws_url: pulumi.Input[str] = "") -> tuple[Flow, ...]:
     """Adapts the stack's flows, which name the single server, to the servers that the settings enable."""
-    moves = config.move.direction and config._has_own_postgres
+    moves = config.move.direction and config.has_own_postgres
     move_flows = [Flow(_move.PODS, _SINGLE, (PORT,))] if moves else []
-    if not config._has_replicated_postgres:
+    if not config.has_replicated_postgres:
         return (*rows, *move_flows)
     if moves:
         move_flows += [Flow(_move.PODS, INSTANCES, (PORT,)), Flow(INSTANCES, _SINGLE, (PORT,))]
@@ -66,7 +66,7 @@ def _redirect_to_instances(row: Flow, config: Settings) -> Iterator[Flow]:
 def _list_database_flows(config: Settings, aws_url: pulumi.Input[str]) -> Iterator[Flow]:
     cluster = _cluster_without_prometheus(config)
     settings = config.postgres_operator
-    buckets = [use.bucket for use in (config.backups._scheduled_backups(aws_url), config.backups._restore()) if use]
+    buckets = [use.bucket for use in (config.backups.scheduled_backups(aws_url), config.backups._restore()) if use]
     operator = _flows.OPERATOR if settings.is_own else Namespace(settings.namespace)
     yield from _flows.list_instance_flows(cluster, INSTANCES, operator, buckets)
     if settings.is_own:
@@ -100,14 +100,14 @@ class PostgresStore(Postgres):
         aws_url: pulumi.Input[str] = "",
     ) -> None:
         self._config = config
-        self._backups = config.backups._scheduled_backups(aws_url)
+        self._backups = config.backups.scheduled_backups(aws_url)
         super().__init__(name, args, opts)
 
     def _serve(self, name: str, args: PostgresArgs) -> None:
         config = self._config
         if config.move.is_forward:
             # Unprotected, so that the next update can delete it. Its volume is kept.
-            single = _declare_store_workload(
+            single = declare_store_workload(
                 name, replace(args, storage=replace(args.storage, protect_data=False)), server(args), self
             )
             closed = _move.declare_step_job(
@@ -120,8 +120,8 @@ class PostgresStore(Postgres):
             )
             _declare_instances(config, self._backups, self, [_declare_client_service(name, guarded)])
         elif config.move.is_back:
-            single = _declare_store_workload(name, args, server(args), self)
-            _declare_service(name, args, server(args), self, _move.declare_step_job("reopen", config, self, [single]))
+            single = declare_store_workload(name, args, server(args), self)
+            declare_service(name, args, server(args), self, _move.declare_step_job("reopen", config, self, [single]))
         else:
             super()._serve(name, args)
 
@@ -162,7 +162,7 @@ def _declare_instances(
         # The library fits the cache to the memory request. The WAL limit also bounds a former primary's slot.
         parameters={
             key: value
-            for key, value in {**_tuning_parameters(settings), **LOGICAL_LOG}.items()
+            for key, value in {**tuning_parameters(settings), **LOGICAL_LOG}.items()
             if key != "shared_buffers"
         },
         backups=backups,

@@ -22,13 +22,13 @@ def server_config(settings: Postgres, *, clients_file: str, socket_dir: str, is_
         "port": PORT,
         "unix_socket_directories": socket_dir,
         "hba_file": clients_file,
-        **_tuning_parameters(settings),
+        **tuning_parameters(settings),
         **(LOGICAL_LOG if is_followed else {}),
     }
     return "".join(f"{key} = '{value}'\n" for key, value in lines.items())
 
 
-def _tuning_parameters(settings: Postgres) -> dict[str, str | int]:
+def tuning_parameters(settings: Postgres) -> dict[str, str | int]:
     """Returns the parameters that the single server and the replicated instances share."""
     return {
         "password_encryption": "scram-sha-256",

@@ -72,7 +72,7 @@ class Call:
     end: float = math.inf
 
 
-class _Server(ThreadingHTTPServer):
+class Server(ThreadingHTTPServer):
     request_queue_size = 128
 
 
@@ -97,7 +97,7 @@ class FragileModel(LocalServer):
 
             def log_message(self, *_: object) -> None: ...
 
-        self.server = _Server(("127.0.0.1", 0), Handler)
+        self.server = Server(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self.server.server_port}/v1"
 
     def reset(self, front: Front, **habits: Any) -> None:
@@ -135,7 +135,7 @@ class FragileModel(LocalServer):
         self.__exit__()
         self.crash(0)
         yield
-        self.server = _Server(self.server.server_address, self.server.RequestHandlerClass)
+        self.server = Server(self.server.server_address, self.server.RequestHandlerClass)
         self.__enter__()
 
     @property

@@ -104,7 +104,7 @@ def _addresses(ports: dict[str, int]) -> list[str]:
     return [f"redis:{port}" for port in ports.values()]
 
 
-def _service(name: str, image: str, folder: Path, disk: Path | None = None) -> Json:
+def compose_service(name: str, image: str, folder: Path, disk: Path | None = None) -> Json:
     data = "/data"
     if disk:
         # Sentinels get a new folder too. podman-compose would reuse their volume, which remembers the earlier servers.
@@ -147,7 +147,7 @@ def replicated(
     image = application.image("redis")
     with (
         application.healthy_afterwards(),
-        application.extra_services({name: _service(name, image, folder, disk) for name in SERVERS | SENTINELS}),
+        application.extra_services({name: compose_service(name, image, folder, disk) for name in SERVERS | SENTINELS}),
         application.env(API, WORKER, REWARDS, WEBHOOKS, **variables),
     ):
         group = SentinelGroup(application)

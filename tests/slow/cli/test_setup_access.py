@@ -10,7 +10,7 @@ import pytest
 from eco2._base.errors import CliError
 from eco2._cli.preflight.access import check_access
 from eco2._cli.preflight.eks import check_eks
-from eco2._cli.setup.command import _connect_to_cluster, apply_fixes
+from eco2._cli.setup.command import apply_fixes, connect_to_cluster
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
 from tests.slow.cli.test_setup import PROD, User
@@ -125,7 +125,7 @@ def test_new_stack_with_an_esc_environment_is_warned_about_its_kubeconfig(
     stack: Stacks, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], values: dict, warns: bool
 ) -> None:
     monkeypatch.setattr(Stack, "cluster", lambda _: clusters.gke())
-    _connect_to_cluster(replace(stack("prod"), has_environments=True).with_settings(values))
+    connect_to_cluster(replace(stack("prod"), has_environments=True).with_settings(values))
     assert ("pulumi env run" in capsys.readouterr().err) == warns
 
 

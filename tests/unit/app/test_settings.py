@@ -6,7 +6,7 @@ from pydantic import ValidationError
 from pydantic_settings import BaseSettings
 
 import app.settings
-from app.db.database import _STATEMENT_SECONDS
+from app.db.database import STATEMENT_SECONDS
 from app.settings import ApiSettings, RewardWorkerSettings, ScanWorkerSettings
 from infra.config.services import Model
 from tests.common.clients import ROOT
@@ -97,7 +97,7 @@ def test_reward_worker_requires_character_but_not_model(
     monkeypatch.setenv("CHARACTER_HOST", "character")
     settings = RewardWorkerSettings()
     assert settings.character_timeout_seconds < settings.shutdown_seconds < 90
-    assert settings.character_timeout_seconds >= _STATEMENT_SECONDS, "a slow database would work for abandoned calls"
+    assert settings.character_timeout_seconds >= STATEMENT_SECONDS, "a slow database would work for abandoned calls"
 
 
 def test_stacks_and_compose_have_the_default_model_timeout(environment: Mapping[str, str]) -> None:

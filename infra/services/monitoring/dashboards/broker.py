@@ -1,6 +1,6 @@
 """The RabbitMQ dashboard."""
 
-from ....library.monitoring.brokers import _build_broker_panels
+from ....library.monitoring.brokers import build_broker_panels
 from ....library.monitoring.panels import Dashboard, by_queue
 from ..queries import CONSUMED_QUEUES, CONSUMERS, READY, RETRY_QUEUES, UNACKED
 from ..targets import BROKER
@@ -8,7 +8,7 @@ from ..targets import BROKER
 BROKERS = Dashboard(
     name="broker",
     title="Broker",
-    panels=_build_broker_panels(
+    panels=build_broker_panels(
         BROKER,
         measured_by="",
         queue_panels=(

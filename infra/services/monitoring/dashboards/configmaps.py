@@ -4,11 +4,11 @@ from dataclasses import dataclass
 
 import pulumi
 
-from ....library.monitoring.dashboards import _declare_dashboard
+from ....library.monitoring.dashboards import declare_dashboard
 from . import _model
 from .broker import BROKERS
 from .dead_letters import DEAD_LETTERS
-from .pipeline import _WITH_REPLICATED_STORES, PIPELINE
+from .pipeline import PIPELINE, WITH_REPLICATED_STORES
 
 ALL = (PIPELINE, BROKERS, DEAD_LETTERS)
 
@@ -27,7 +27,7 @@ class Dashboards(pulumi.ComponentResource):
     def __init__(self, name: str, args: DashboardsArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:monitoring:Dashboards", name, None, opts)
         child = pulumi.ResourceOptions(parent=self)
-        shown = (_WITH_REPLICATED_STORES, *ALL[1:]) if args.replicated_stores else ALL
+        shown = (WITH_REPLICATED_STORES, *ALL[1:]) if args.replicated_stores else ALL
         for dashboard in (*shown, *([_model.DASHBOARD] if args.builtin_model else [])):
-            _declare_dashboard(f"{name}-{dashboard.name}", args.namespace, dashboard, child, called=dashboard.name)
+            declare_dashboard(f"{name}-{dashboard.name}", args.namespace, dashboard, child, called=dashboard.name)
         self.register_outputs({})

@@ -12,7 +12,7 @@ DEAD_LETTERS = Dashboard(
         by_queue("Replayed automatically", queries.MESSAGES, queries.REPLAYED_DEAD_LETTERS),
         by_queue("Unrouted", queries.MESSAGES, [topology.UNROUTED_QUEUE]),
         by_queue("Archived", queries.MESSAGES, queries.ARCHIVES, "Deleted after 30 days."),
-        Panel("Rewards awaiting a retry", Unit.COUNT, {"{{queue}}": queries._waiting_rewards()}),
+        Panel("Rewards awaiting a retry", Unit.COUNT, {"{{queue}}": queries.waiting_rewards()}),
         Panel(
             "Dead-lettered messages",
             Unit.PER_SECOND,

@@ -115,7 +115,7 @@ _REPLICATED_STORE_QUERIES = {
         "limit": 'max(cnpg_pg_settings_setting{name="max_connections"})',
     },
 }
-_WITH_REPLICATED_STORES = replace(
+WITH_REPLICATED_STORES = replace(
     PIPELINE,
     panels=[
         replace(panel, queries=_REPLICATED_STORE_QUERIES.get(panel.title, panel.queries)) for panel in PIPELINE.panels

@@ -201,7 +201,7 @@ def test_errors_omit_credentials(server: Server) -> None:
 def test_proxy_is_chosen_as_the_provider_does(monkeypatch, cluster: dict, address: str, expected: str | None) -> None:
     monkeypatch.setenv("https_proxy", "proxy.example:3128")
     monkeypatch.setenv("no_proxy", "10.0.0.0/8")
-    assert _login._find_proxy(cluster, address) == expected
+    assert _login.find_proxy(cluster, address) == expected
 
 
 @pytest.mark.parametrize("scheme", ["http", "socks5"])

@@ -12,7 +12,7 @@ from infra.library.checks import SettingsError
 from infra.library.kubernetes.flows import INTERNET
 from infra.library.rabbitmq.cluster import CONSUMER_TIMEOUT_MS
 from infra.services import _builtin_model
-from infra.services.flows import _PODS, WEBHOOK_WORKER, flows
+from infra.services.flows import PODS, WEBHOOK_WORKER, flows
 from tests.slow.infra.services.test_builtin_model import BUILTIN
 from tests.unit.conftest import Recording, record, run_stack, stack_config
 
@@ -54,7 +54,7 @@ def test_long_timeout_extends_all_that_depends_on_it() -> None:
 
 def test_default_timeout_changes_no_policy_or_grace_period(dev: Recording) -> None:
     assert (consumer_timeouts(dev), pod(dev, "scan-worker")["terminationGracePeriodSeconds"]) == ({}, 90)
-    assert model_timeout._BROKER_CONSUMER_TIMEOUT.total_seconds() * 1000 == CONSUMER_TIMEOUT_MS
+    assert model_timeout.BROKER_CONSUMER_TIMEOUT.total_seconds() * 1000 == CONSUMER_TIMEOUT_MS
 
 
 @pytest.mark.parametrize(
@@ -75,7 +75,7 @@ def test_only_the_downloader_may_reach_public_addresses(overlay: dict[str, str],
     options: dict[str, Any] = dict.fromkeys(("own_redis", "own_postgres", "own_prometheus"), True)
     rows = flows(config.network, config.model, config.tracing, amqp_port=5672, keda=False, **options)
     clients = [row.client for row in rows if row.server == INTERNET and row.client != WEBHOOK_WORKER]
-    assert clients == [_PODS[name] for name in downloaders]
+    assert clients == [PODS[name] for name in downloaders]
 
 
 def test_workers_with_restricted_egress_get_no_image_urls() -> None:

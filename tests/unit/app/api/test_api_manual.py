@@ -14,7 +14,7 @@ import pytest
 
 from app.api import classify
 from app.character import character_pb2
-from app.character.reward_step import _build_reward_field
+from app.character.reward_step import build_reward_field
 from app.domain.rewards import Character, Reward, RewardStatus
 from app.gateway.replies import build_local_replies
 from app.state.record import Reason, Record, Status, Step, encode_error_field, read_record
@@ -79,7 +79,7 @@ def records() -> dict[str, Record]:
         given = replace(given, outputs={**given.outputs, step.name: dict(outcome.output)})
         for change in list_changes(step, outcome):
             fields |= change
-    reward = _build_reward_field(
+    reward = build_reward_field(
         Reward(status=RewardStatus.GRANTED, character=METALLY, catalogue_version=1, decided_at=datetime.now(UTC)), "en"
     )
     found["2"] = fields | {"reward": json.dumps(reward)}

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from app.api.app import _run_forever, _stop_loop
+from app.api.app import run_forever, stop_loop
 
 
 @pytest.mark.parametrize("clean_up_fails", [False, True])
@@ -22,10 +22,10 @@ def test_loop_ends_although_it_swallows_a_cancellation(clean_up_fails):
                 raise ConnectionError from error
 
     async def run():
-        loop = asyncio.create_task(_run_forever(listen))
+        loop = asyncio.create_task(run_forever(listen))
         await asyncio.sleep(0)
         async with asyncio.timeout(60):
-            await _stop_loop(loop)
+            await stop_loop(loop)
         assert cancellations
         assert loop.cancelled()
 

@@ -76,4 +76,4 @@ def test_until_rejects_past_or_ambiguous_times(text: str) -> None:
 
 @pytest.mark.parametrize("text", ["2999-01-01T00:00:00Z", "2999-01-01T09:00:00+09:00", "32472144000"])
 def test_until_accepts_time_formats(text: str) -> None:
-    assert command_line._build_parser().parse_args(["block", "a", "--until", text]).until == 32472144000
+    assert command_line.build_parser().parse_args(["block", "a", "--until", text]).until == 32472144000

@@ -113,7 +113,7 @@ def test_download_resumes_from_mirror_without_range_support(hub, tmp_path):
 @pytest.mark.parametrize("size", [1, 7, 100, 1000])
 def test_range_is_cut_from_chunks_of_any_size(size):
     chunks = (CHECKPOINT_BYTES[start : start + size] for start in range(0, len(CHECKPOINT_BYTES), size))
-    assert b"".join(weights._slice_chunks(range(150, 600), chunks)) == CHECKPOINT_BYTES[150:600]
+    assert b"".join(weights.slice_chunks(range(150, 600), chunks)) == CHECKPOINT_BYTES[150:600]
 
 
 def test_weights_with_wrong_checksum_are_discarded(hub, tmp_path):

@@ -294,7 +294,7 @@ def test_client_retries_unavailable_service(service: Service) -> None:
 def test_client_retries_call_that_the_server_cancels(
     serve: Serve, catalogue: Catalogue, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    attempts = iter([lambda _service, _request, context: context.cancel(), CharacterService.GrantReward])
+    attempts = iter([lambda compose_service, _request, context: context.cancel(), CharacterService.GrantReward])
     monkeypatch.setattr(CharacterService, "GrantReward", lambda *arguments: next(attempts)(*arguments))
     assert serve(catalogue).ask().status is RewardStatus.GRANTED
 

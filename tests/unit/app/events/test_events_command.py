@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from app.events.__main__ import _build_parser, main
+from app.events.__main__ import build_parser, main
 
 
 @pytest.mark.parametrize(
@@ -16,7 +16,7 @@ from app.events.__main__ import _build_parser, main
     ],
 )
 def test_replay_time_defaults_to_utc(text: str, time: str) -> None:
-    args = _build_parser().parse_args(["replay", "--from", text, "--consumer", "my"])
+    args = build_parser().parse_args(["replay", "--from", text, "--consumer", "my"])
     assert args.since.isoformat() == time
 
 

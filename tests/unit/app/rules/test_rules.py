@@ -90,4 +90,4 @@ def test_every_case_states_a_condition():
 
 def test_duplicate_id_is_rejected():
     with pytest.raises(ValueError, match="Item 'lighter' is defined twice"):
-        catalogue._index_by_id([ITEMS["lighter"], ITEMS["lighter"].model_copy()])
+        catalogue.index_by_id([ITEMS["lighter"], ITEMS["lighter"].model_copy()])

@@ -96,7 +96,7 @@ def test_dns_resolves_when_half_of_source_ports_are_dropped(tmp_path, pytestconf
 
 
 def call_of_a_dying_model():
-    transport._SILENCE_SECONDS = transport._PROBE_SECONDS = 1
+    transport.SILENCE_SECONDS = transport.PROBE_SECONDS = 1
     with socket.create_server(("127.0.0.1", 80)) as server, ThreadPoolExecutor(1) as caller:
         call = caller.submit(
             transport.HttpTransport("http://127.0.0.1/", {}, 30).post, b"{}", time.monotonic() + 60, 100

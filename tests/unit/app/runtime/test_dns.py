@@ -61,7 +61,7 @@ def test_nxdomain_raises_and_evicts_cached_address():
         resolve(HOST, 6379)
     with pytest.raises(socket.gaierror, match="Temporary"):
         resolve(HOST, 6379)
-    assert len(script.requests) == 2 + _dns._ATTEMPTS
+    assert len(script.requests) == 2 + _dns.ATTEMPTS
 
 
 def test_slow_nxdomain_needs_all_attempts_to_agree(monkeypatch):
@@ -87,9 +87,9 @@ def test_hanging_lookup_is_shared_and_does_not_block(monkeypatch):
 
 def test_short_wait_applies_to_recent_and_service_addresses(monkeypatch):
     monkeypatch.setattr(_dns, "_SHORT_WAIT_SECONDS", 0)
-    old, recent = (_dns._CachedAddresses(OLD, _dns.time.monotonic() - age) for age in (3600, 0))
+    old, recent = (_dns.CachedAddresses(OLD, _dns.time.monotonic() - age) for age in (3600, 0))
     cases = [(HOST, old), (f"{HOST}.cluster.local", old), ("api.test", recent), ("api.test", old)]
-    assert [_dns._wait_seconds(*case) for case in cases] == [0, 0, 0, 30]
+    assert [_dns.wait_seconds(*case) for case in cases] == [0, 0, 0, 30]
 
 
 def test_dns_cache_evicts_least_recently_used(monkeypatch):
@@ -124,10 +124,10 @@ def test_resolver_works_when_threads_cannot_start(monkeypatch):
     ],
 )
 def test_service_is_looked_up_by_its_full_name(search, asked, tmp_path, monkeypatch):
-    monkeypatch.setattr(_dns, "_RESOLV_CONF", tmp_path / "resolv.conf")
-    _dns._RESOLV_CONF.write_text(f"nameserver 127.0.0.1\n{search}\n")
+    monkeypatch.setattr(_dns, "RESOLV_CONF", tmp_path / "resolv.conf")
+    _dns.RESOLV_CONF.write_text(f"nameserver 127.0.0.1\n{search}\n")
     script = ScriptedResolver(OLD)
-    resolve = _dns.Resolver(script, _dns._read_cluster_domain())
+    resolve = _dns.Resolver(script, _dns.read_cluster_domain())
     for host in (HOST, "api.test", None):
         resolve(host, 6379)
     assert script.requests == [asked, "api.test", None]

@@ -81,7 +81,7 @@ def test_primary_is_cached_until_reported_down() -> None:
 
 
 def test_recently_missed_replica_is_not_awaited() -> None:
-    waits = replicas._ReplicaWaits()
+    waits = replicas.ReplicaWaits()
     assert waits.all_confirmed([0, 1, 2])
     assert [command[:2] for command in waits.build_wait_commands()[1:]] == [("WAIT", 1), ("WAIT", 2)]
     assert not waits.all_confirmed([0, 1, 1])

@@ -69,13 +69,13 @@ def authority(tmp_path_factory: pytest.TempPathFactory) -> Authority:
 def receiver(authority: Authority, monkeypatch: pytest.MonkeyPatch) -> Iterator[Receiver]:
     """Yields a receiver that every hostname resolves to."""
     monkeypatch.setenv("SSL_CERT_FILE", str(authority.certificate))
-    receivers._create_tls_context.cache_clear()
+    receivers.create_tls_context.cache_clear()
     with Receiver(authority) as receiver:
         found = [(socket.AF_INET, socket.SOCK_STREAM, 6, "", receiver.server.server_address)]
         monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: found)
         yield receiver
         receiver.may_close.set()
-    receivers._create_tls_context.cache_clear()
+    receivers.create_tls_context.cache_clear()
 
 
 def send(url: str = URL, private: str = "127.0.0.0/8") -> Exception | None:

@@ -25,7 +25,7 @@ from app.model_client.errors import (
     Action,
     CallFailed,
 )
-from app.runtime.logs import _NOISY_LOGGERS, configure_logging
+from app.runtime.logs import NOISY_LOGGERS, configure_logging
 from app.settings import ImageDownloader, WorkerSettings
 from app.state.record import FinishResult, Reason, Step
 from app.state.steps import LeaseResult
@@ -356,7 +356,7 @@ def worker_logging(monkeypatch, caplog):
     """Applies the worker's log levels and filters, but keeps pytest's handlers."""
     monkeypatch.setattr(logging, "basicConfig", Mock())
     monkeypatch.setattr(logging.getLogger("celery.app.trace"), "filters", [])
-    for name in _NOISY_LOGGERS:
+    for name in NOISY_LOGGERS:
         caplog.set_level(logging.NOTSET, name)  # pytest restores these levels after the test.
     configure_logging("info")
 

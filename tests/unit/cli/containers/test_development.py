@@ -6,7 +6,7 @@ import pytest
 
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
-from eco2._cli.containers.development import _APPLIED_AT_START, StartInputs, run_from_working_tree
+from eco2._cli.containers.development import APPLIED_AT_START, StartInputs, run_from_working_tree
 from tests.unit.conftest import ROOT
 
 
@@ -31,7 +31,7 @@ def test_file_replaced_with_same_content_is_not_reported(tmp_path: Path) -> None
 
 
 def test_start_inputs_exist() -> None:
-    assert not [name for name in _APPLIED_AT_START if not (ROOT / name).exists()]
+    assert not [name for name in APPLIED_AT_START if not (ROOT / name).exists()]
 
 
 def test_installed_package_is_told_to_use_a_checkout(tmp_path: Path) -> None:

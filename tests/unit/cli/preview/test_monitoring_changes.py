@@ -10,7 +10,7 @@ from eco2._engine.events import Step
 from eco2._engine.markers import UNKNOWN
 from infra.library.monitoring.parameters import ANNOTATION
 from infra.library.monitoring.queries import of_queues
-from infra.library.monitoring.rules import _build_rule_groups, format_templates, warning
+from infra.library.monitoring.rules import build_rule_groups, format_templates, warning
 from tests.unit.cli.preview.steps import report_of, step
 
 RULES = "monitoring.coreos.com/v1:PrometheusRule"
@@ -65,7 +65,7 @@ def declare(expr: str, *, is_annotated: bool = True, **parameters: int) -> dict[
     """Returns a PrometheusRule as the library declares it."""
     groups = {"db": [warning(name="A", expr=expr, summary="", description="", parameters=parameters)]}
     metadata = {"annotations": {ANNOTATION: format_templates(groups)}} if is_annotated else {}
-    return {"metadata": metadata, "spec": _build_rule_groups(groups, "")}
+    return {"metadata": metadata, "spec": build_rule_groups(groups, "")}
 
 
 @pytest.mark.parametrize("is_annotated", [True, False])

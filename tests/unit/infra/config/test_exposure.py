@@ -31,7 +31,7 @@ def load(**overlay: Any) -> None:
 def hosts(**overlay: Any) -> Hosts:
     read = []
     record(lambda: read.append(settings.read(Gateway)), stack_config("prod", **overlay))
-    return read[0]._list_hosts("scan-api", "scan")
+    return read[0].list_hosts("scan-api", "scan")
 
 
 @pytest.mark.parametrize("name", ["gateway", "scan-api"])

@@ -8,7 +8,7 @@ import pytest
 
 from eco2._engine.settings import ALL_SECRETS
 from infra.config import keys, settings
-from infra.config.page import _COMMON, PAGE, page
+from infra.config.page import COMMON, PAGE, page
 from infra.config.services import check_webhook_secret
 from infra.config.settings import config_keys
 from infra.library.checks import SettingsError
@@ -51,7 +51,7 @@ def test_settings_page_matches_pulumi_yaml() -> None:
     written = PAGE.read_text()
     assert written == page((ROOT / "Pulumi.yaml").read_text()), "run `make settings`"
     listed = re.findall(r"(?m)^\| `(\w+)` \|", written)
-    assert listed[:12] == list(_COMMON)
+    assert listed[:12] == list(COMMON)
     assert listed[12:] == list(SCHEMA)
     assert "(../how-to/high-availability.md)" in written, "a page named in a description was not linked"
 

@@ -6,7 +6,7 @@ import pytest
 
 from infra.library.checks import SettingsError
 from infra.library.rabbitmq._versions import find_upgrade_problem, image_version
-from infra.library.rabbitmq.cluster import _check_update
+from infra.library.rabbitmq.cluster import check_update
 from tests.unit.conftest import Recording, run_stack
 
 DIGEST = f"@sha256:{'4' * 64}"
@@ -14,7 +14,7 @@ DIGEST = f"@sha256:{'4' * 64}"
 
 def update(old: str, new: str) -> None:
     before, after = ({"kind": "RabbitmqCluster", "spec": {"image": f"rabbitmq{name}"}} for name in (old, new))
-    _check_update(before, after)
+    check_update(before, after)
 
 
 @pytest.mark.parametrize(
@@ -94,5 +94,5 @@ def test_adding_brokers_warns_that_streams_do_not_grow(replicas: int, monkeypatc
     warnings = []
     monkeypatch.setattr("pulumi.log.warn", warnings.append)
     specs = ({"image": "rabbitmq:4.3.6", "replicas": count} for count in (1, replicas))
-    _check_update(*({"kind": "RabbitmqCluster", "spec": spec} for spec in specs))
+    check_update(*({"kind": "RabbitmqCluster", "spec": spec} for spec in specs))
     assert ("add_replica" in "".join(warnings)) == (replicas > 1)

@@ -12,7 +12,7 @@ from infra.library.checks import SettingsError
 from infra.library.cluster import Cluster, Images
 from infra.library.kubernetes.resources import Resources
 from infra.library.postgres._spec import major_version
-from infra.library.postgres._updates import _check_restore
+from infra.library.postgres._updates import check_restore
 from infra.library.postgres.backups import Backups, Bucket, Restore
 from infra.library.postgres.component import PostgreSQL
 from tests.unit.conftest import PINNED, Recording, record
@@ -126,11 +126,11 @@ def test_restore_into_existing_database_is_rejected() -> None:
         database(restore=restore).one("Cluster", "db").inputs
         for restore in (None, Restore(bucket=BUCKET), Restore(bucket=BUCKET, time="2026-03-01T14:30:00Z"))
     )
-    _check_restore(restored, restored)
-    _check_restore(restored, plain)
+    check_restore(restored, restored)
+    check_restore(restored, plain)
     for old, new in ((plain, restored), (restored, earlier)):
         with pytest.raises(SettingsError, match="nothing would be restored"):
-            _check_restore(old, new)
+            check_restore(old, new)
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ import pulumi
 import pytest
 
 from infra.config import settings
-from infra.config.gateway import _INTERNAL_ANNOTATIONS, _has_internal_load_balancer
+from infra.config.gateway import INTERNAL_ANNOTATIONS, has_internal_load_balancer
 from infra.config.services import Api
 from infra.library.kubernetes.flows import Addresses, Namespace
 from infra.library.kubernetes.workload import Exposure
@@ -106,7 +106,7 @@ def test_policy_requires_tokens_of_a_load_balancer_with_wide_ranges(overlay: dic
         ({"apiLoadBalancerClass": "service.k8s.aws/nlb"}, {f"{AWS}scheme": "internal"}, True),
         ({"apiLoadBalancerClass": "service.k8s.aws/nlb"}, {}, False),
         ({}, {"networking.gke.io/load-balancer-type": "Internal"}, False),
-        *((WITHOUT_AWS, {name: value}, True) for name, value in _INTERNAL_ANNOTATIONS.items()),
+        *((WITHOUT_AWS, {name: value}, True) for name, value in INTERNAL_ANNOTATIONS.items()),
     ],
 )
 def test_settings_and_policy_agree_on_internal_load_balancers(
@@ -116,7 +116,7 @@ def test_settings_and_policy_agree_on_internal_load_balancers(
     read = []
     config = stack_config("prod", **BALANCED, **overlay, apiServiceAnnotations=json.dumps(annotations))
     record(lambda: read.append(settings.read(Api)), config)
-    assert _has_internal_load_balancer(read[0], on_aws=on_aws) == is_internal
+    assert has_internal_load_balancer(read[0], on_aws=on_aws) == is_internal
 
     exposed = _api_service.build_service_exposure(read[0], gateway.HTTP, on_aws=on_aws)
     balanced = changed(annotated(dict(exposed.annotations)), RANGES, [])
