@@ -229,7 +229,7 @@ lint-workflows: $(RUN)/actionlint
 	@$(RUN)/actionlint -shellcheck= -pyflakes=
 
 lock: $(VENV)/deployable ## Regenerate the lock files, and keep their pins unless you upgrade them: make lock [UPGRADE=all|fastapi,redis] [DAYS=7]
-	@$(RUN)/python -m lab._locks --upgrade='$(UPGRADE)' --days='$(DAYS)'
+	@$(RUN)/python -m lab.lockfiles --upgrade='$(UPGRADE)' --days='$(DAYS)'
 	@$(PYTHON) -m lab.packages maven
 	@jars=$$(mktemp -d) && \
 	mvn --batch-mode --quiet --file lab/kafka/pom.xml dependency:copy-dependencies -DoutputDirectory=$$jars && \

@@ -1,10 +1,10 @@
 """The application's exchanges, retry delays, tasks, queues, bindings and services, in that order.
 
 Celery's configuration and the stack's resources are both computed from this module, so it needs only the standard
-library. Its types, and the code that derives policies and permissions, are in app/_topology.
+library. Its types, and the code that derives policies and permissions, are in app/topology_model.
 """
 
-# Other modules import the names of app/_topology from here.
+# Other modules import the names of app/topology_model from here.
 # ruff: noqa: F401
 # mypy: implicit-reexport
 
@@ -12,14 +12,14 @@ from dataclasses import replace
 from datetime import timedelta
 from itertools import pairwise
 
-from ._topology import model_timeout
-from ._topology.definitions import ApplyTo, Definitions, Policy, PolicyValue
-from ._topology.queues import MIB, UNLIMITED_DELIVERIES, WORK_DELIVERY_LIMIT, DeadLetters, Queue
-from ._topology.routing import DEFAULT_EXCHANGE, Binding, Exchange, ExchangeType, Topic
-from ._topology.services import NOTHING, Server, Service, anonymous_queue, any_of, check_workers, python_module
-from ._topology.tasks import RetryDelay, Task
-from ._topology.template import QueueTemplate, archive_queue, dead_letter_queue
-from ._topology.work_queues import WORK, work_queues
+from .topology_model import model_timeout
+from .topology_model.definitions import ApplyTo, Definitions, Policy, PolicyValue
+from .topology_model.queues import MIB, UNLIMITED_DELIVERIES, WORK_DELIVERY_LIMIT, DeadLetters, Queue
+from .topology_model.routing import DEFAULT_EXCHANGE, Binding, Exchange, ExchangeType, Topic
+from .topology_model.services import NOTHING, Server, Service, anonymous_queue, any_of, check_workers, python_module
+from .topology_model.tasks import RetryDelay, Task
+from .topology_model.template import QueueTemplate, archive_queue, dead_letter_queue
+from .topology_model.work_queues import WORK, work_queues
 
 VHOST = "eco2"
 

@@ -14,7 +14,7 @@ from .library.celery.arguments import (
     Worker,
 )
 from .library.celery.web import Flower, HTTPRoute, Ingress, Web
-from .library.cluster import Cluster, Images, Operators
+from .library.kubernetes.cluster import Cluster, Images, Operators
 from .library.kubernetes.resources import Resources
 from .library.monitoring.installation import Monitoring
 from .library.monitoring.receivers import AlertReceivers

@@ -14,7 +14,6 @@ from google.protobuf.empty_pb2 import Empty
 from pulumi.runtime.proto import analyzer_pb2 as protocol
 from pulumi.runtime.proto import analyzer_pb2_grpc, plugin_pb2
 
-from ._topology.specs import DEFAULTS, locate
 from .decoding import decode_properties
 from .judging import Report, evaluate_rule, find_stale_exemptions
 from .registry import RULES
@@ -23,6 +22,7 @@ from .rule import EXEMPTIONS, Rule, is_named
 from .rules.editions import enforce_edition
 from .rules.queues import enforce_queue_style
 from .stack_settings import ALL, has_only_defaults, setting_errors
+from .topology.specs import DEFAULTS, locate
 
 NAME = "eco2"
 MAX_MESSAGE_BYTES = 400 * 2**20

@@ -5,7 +5,7 @@ from functools import wraps
 from itertools import starmap
 from typing import Any
 
-from ._operators import BROKER_POD, POD_SPECS, STRIMZI_TEMPLATES, list_pod_templates
+from .operators import BROKER_POD, POD_SPECS, STRIMZI_TEMPLATES, list_pod_templates
 from .resources import UNKNOWN, Part, Resource, Stack, as_mapping, as_sequence, get_value_at_path, has_unknown
 from .rule import Rule, Violations, rule
 

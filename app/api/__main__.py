@@ -5,8 +5,8 @@ from types import FrameType
 import uvicorn
 from fastapi import FastAPI
 
-from app.api._url_limits import UrlLimitProtocol
 from app.api.app import create_app
+from app.api.url_limits import UrlLimitProtocol
 from app.photos.health import DecodingHealth
 from app.runtime.health import LoopHealth, serve
 from app.runtime.loop import Loop

@@ -9,19 +9,19 @@ from typing import Any
 
 from fastapi import FastAPI
 
-from app.api import _items, classify, me, metrics, openapi, page, progress
-from app.api._resumer import Resumer
-from app.api._url_limits import UrlLimitMiddleware
-from app.api._version import VERSION
+from app.api import classify, items, me, metrics, openapi, page, progress
 from app.api.caching import NoStoreMiddleware
 from app.api.dead_letters import HEARTBEAT_SECONDS, DeadLetterConsumer, FailScan
 from app.api.event_stream import StreamingApp
 from app.api.hub import Hub
 from app.api.problems import HANDLERS
 from app.api.relay import Relay
+from app.api.resumer import Resumer
 from app.api.services import MemoryWatch, Services
 from app.api.uploads import Uploads
+from app.api.url_limits import UrlLimitMiddleware
 from app.api.users import UsersClient
+from app.api.version import VERSION
 from app.api.webhooks import WebhookRelay, Webhooks
 from app.celery import app as celery
 from app.messaging.broker import broker_connection
@@ -61,9 +61,9 @@ def create_app(settings: ApiSettings) -> FastAPI:
     )
     app.state.uploads = Uploads(accepts_urls=settings.image_url_downloader is not ImageDownloader.NONE)
     app.state.polls = progress.poll_limiter()
-    app.state.searches = _items.create_search_limiter()
+    app.state.searches = items.create_search_limiter()
     app.state.features = page.list_enabled_features(settings)
-    for module in (classify, progress, _items, me, metrics, page, openapi):
+    for module in (classify, progress, items, me, metrics, page, openapi):
         app.include_router(module.router)
     app.mount("/web", page.PageFiles(), name="web")
     app.add_middleware(UrlLimitMiddleware)

@@ -11,7 +11,7 @@ from fastapi import APIRouter, Header, Request, Response
 from opentelemetry.trace import SpanKind
 from pydantic import BaseModel, Field
 
-from app.api._language import AcceptLanguage, negotiate_language
+from app.api.language import AcceptLanguage, negotiate_language
 from app.api.metrics import ACCEPTED, POST_ROUTE
 from app.api.problems import Problem, error_responses, overloaded_error
 from app.api.services import Services, ServicesOfApp

@@ -8,9 +8,9 @@ import grpc
 from fastapi import APIRouter, Response
 from pydantic import BaseModel, Field
 
-from app.api._language import LanguageOfRequest
 from app.api.classify import UserId
 from app.api.erasure import erase_user
+from app.api.language import LanguageOfRequest
 from app.api.problems import RETRY_SECONDS, Problem, error_responses
 from app.api.services import ServicesOfApp
 from app.api.webhooks import NO_WEBHOOKS

@@ -11,7 +11,7 @@ from pydantic import BaseModel, Field
 from starlette.responses import Response
 from starlette.staticfiles import StaticFiles
 
-from app.api._language import AcceptLanguage, negotiate_language
+from app.api.language import AcceptLanguage, negotiate_language
 from app.domain.languages import LANGUAGES, Language
 from app.settings import ApiSettings
 

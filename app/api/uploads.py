@@ -15,8 +15,8 @@ from fastapi import Request
 from fastapi.exceptions import RequestValidationError
 from pydantic import BaseModel, ConfigDict, Field, TypeAdapter, ValidationError
 
-from app.api._form import CALLBACK, LANGUAGE, TEXT, invalid_form_error, read_form
-from app.api._language import FIELD_DESCRIPTION, LanguageField
+from app.api.form import CALLBACK, LANGUAGE, TEXT, invalid_form_error, read_form
+from app.api.language import FIELD_DESCRIPTION, LanguageField
 from app.api.problems import RETRY_SECONDS, Problem, overloaded_error
 from app.api.shedding import WAIT_SECONDS, ConcurrencyLimiter
 from app.domain.languages import DEFAULT_LANGUAGE, LANGUAGES, Language

@@ -22,7 +22,7 @@ ENV PATH=/opt/app/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/b
 WORKDIR /srv
 # COPY keeps the files' modes, which a umask such as 027 makes unreadable for the image's user.
 # The import writes the bytecode, because the root file system is read-only later.
-RUN chmod -R a+rX app && python -c "import app.builtin_model.__main__, app.photos._child, onnxruntime" \
+RUN chmod -R a+rX app && python -c "import app.builtin_model.__main__, app.photos.child, onnxruntime" \
     && install --directory --owner=10001 /weights
 USER 10001:10001
 EXPOSE 8000 9000

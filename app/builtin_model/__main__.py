@@ -12,8 +12,8 @@ from aiohttp import web
 from pydantic import PositiveInt
 
 from app.builtin_model import weights
-from app.builtin_model._cores import count_allowed_cores
 from app.builtin_model.admission import Admission
+from app.builtin_model.cores import count_allowed_cores
 from app.builtin_model.recognition import Recogniser
 from app.builtin_model.server import create_app
 from app.photos.health import DecodingHealth

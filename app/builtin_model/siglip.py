@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 from onnx import NodeProto, TensorProto, helper, numpy_helper
 from PIL import Image
 
-from app.builtin_model._cores import count_idle_cores
+from app.builtin_model.cores import count_idle_cores
 
 Vectors = NDArray[np.float32]
 

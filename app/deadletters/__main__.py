@@ -16,11 +16,11 @@ from typing import Any, NoReturn
 
 from redis.exceptions import RedisError
 
-from app.deadletters._printing import format_json
-from app.deadletters._selection import REASONS, Selection, SelectionError, choose_for_listing, describe_dry_run
 from app.deadletters.actions import ACTIONS, Action, Page, Search, queues_to_search
 from app.deadletters.broker import BrokerUnavailable, Browse, NoSuchQueue, NotAllowed, connect_to_broker
 from app.deadletters.message import DeadLetter
+from app.deadletters.printing import format_json
+from app.deadletters.selection import REASONS, Selection, SelectionError, choose_for_listing, describe_dry_run
 from app.settings import Settings
 from app.state.connection import connect_redis
 from app.state.record import Reason

@@ -11,7 +11,6 @@ from dataclasses import dataclass, field
 from redis.exceptions import RedisError
 
 from app import topology
-from app.deadletters._selection import Chosen, choose_oldest, require_same_as_dry_run
 from app.deadletters.broker import (
     Browse,
     QueueBrowser,
@@ -20,6 +19,7 @@ from app.deadletters.broker import (
     copy_for_work_queue,
 )
 from app.deadletters.message import DeadLetter
+from app.deadletters.selection import Chosen, choose_oldest, require_same_as_dry_run
 from app.domain.scan_ids import shorten_scan_ids
 from app.messaging.confirms import Publication
 from app.state.record import STEP_OF_QUEUE

@@ -13,8 +13,8 @@ from kombu import Connection
 from kombu.exceptions import OperationalError
 
 from app import topology
-from app.deadletters._reading import Blocked, Reader, require_unblocked
 from app.deadletters.message import REPLAYS, REPLAYS_RUN, WORK_QUEUE, DeadLetter
+from app.deadletters.reading import Blocked, Reader, require_unblocked
 from app.messaging.broker import broker_connection, open_connection
 from app.messaging.confirms import Confirm, ConfirmChannel, Publication
 from app.messaging.messages import DEATHS, DELIVERY_HEADERS

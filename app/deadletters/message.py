@@ -11,7 +11,7 @@ from typing import Any
 from pydantic import ValidationError
 
 from app import topology
-from app.deadletters._selection import Key, build_key
+from app.deadletters.selection import Key, build_key
 from app.domain.rewards import RewardRequest
 from app.events import RewardGranted, UnreadableEvent, read_event
 from app.messaging.messages import check_message

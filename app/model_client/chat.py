@@ -14,7 +14,7 @@ from prometheus_client import Counter
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationError
 
 from app.model_client import errors
-from app.model_client._availability import Availability
+from app.model_client.availability import Availability
 from app.model_client.complaint import SentRequest, read_provider_error
 from app.model_client.content import find_json_objects, find_leading_object, get_content_text
 from app.model_client.errors import OUTAGES, Action, CallFailed, Cause, Decision

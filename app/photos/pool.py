@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from typing import IO
 
 from app.domain.problem import Problem
-from app.photos._decoder import Decoder, DecodingFailed, Limits
+from app.photos.decoder import Decoder, DecodingFailed, Limits
 from app.photos.refusals import LARGE, DecoderUnavailable
 
 MAIN_LIMITS = Limits(memory_bytes=600_000_000, cpu_seconds=6.5)

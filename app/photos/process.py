@@ -13,7 +13,7 @@ from io import FileIO
 from pathlib import Path
 from typing import IO, NamedTuple, cast
 
-from app.photos._pipes import read_message, write_message
+from app.photos.pipes import read_message, write_message
 
 _INHERITED_VARIABLES = ("LD_LIBRARY_PATH", "PYTHONDONTWRITEBYTECODE")
 """All other variables are withheld, because they may hold secrets."""
@@ -45,7 +45,7 @@ _RUNNING, _STOPPED = b"R", b"T"
 
 
 class DecoderProcess:
-    """Starts ``_child.py`` with these arguments. Raises ``OSError``. Only ``kill`` is thread-safe."""
+    """Starts ``child.py`` with these arguments. Raises ``OSError``. Only ``kill`` is thread-safe."""
 
     def __init__(self, arguments: Iterable[object]) -> None:
         _hide_secrets_from_children()
@@ -53,7 +53,7 @@ class DecoderProcess:
         self._lifeline = FileIO(held_end, "w")
         try:
             self._process = subprocess.Popen(
-                [sys.executable, "-m", "app.photos._child", *map(str, (*arguments, lifeline))],
+                [sys.executable, "-m", "app.photos.child", *map(str, (*arguments, lifeline))],
                 bufsize=0,
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,

@@ -13,12 +13,12 @@ from pydantic import BaseModel, Field
 
 from app.domain.languages import DEFAULT_LANGUAGE
 from app.rules import rule_name
-from app.rules._conditions import SPECIAL_RULES
-from app.rules._search import Match, find_matching_items, read_name
-from app.rules._search.effects import EFFECTS, Assessment, add_case, assess
-from app.rules._search.phrases import choose_name
 from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, SOURCES, WARNINGS, Item, Language, Method, Text
+from app.rules.conditions import SPECIAL_RULES
 from app.rules.identification import Identification, identify, list_reported_dangers
+from app.rules.item_search import Match, find_matching_items, read_name
+from app.rules.item_search.effects import EFFECTS, Assessment, add_case, assess
+from app.rules.item_search.phrases import choose_name
 
 _LIKELY = 0.1
 """The probability from which a guess adds its warnings and its steps as a case."""

@@ -8,13 +8,13 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from app.rules import NO_WASTE_TAG, RECYCLABLE, UNSURE_TAG
-from app.rules._conditions import CONDITIONS, MATERIAL_RULES, SPECIAL_RULES, Insufficiency
-from app.rules._search import Reading, read_name, words
-from app.rules._search.compounds import APPLIANCES, BATTERIES, BLADE_METHOD, GENERAL, HAZARDOUS, list_material_rules
-from app.rules._search.effects import EFFECTS, Assessment, assess, change_item, find_tagged_conditions, rank_method
-from app.rules._search.names import find_exact_matches
-from app.rules._search.phrases import Meaning
 from app.rules.catalogue import ITEMS, METHODS, RULES, WARNINGS, Item, Language, Method, Text
+from app.rules.conditions import CONDITIONS, MATERIAL_RULES, SPECIAL_RULES, Insufficiency
+from app.rules.item_search import Reading, read_name, words
+from app.rules.item_search.compounds import APPLIANCES, BATTERIES, BLADE_METHOD, GENERAL, HAZARDOUS, list_material_rules
+from app.rules.item_search.effects import EFFECTS, Assessment, assess, change_item, find_tagged_conditions, rank_method
+from app.rules.item_search.names import find_exact_matches
+from app.rules.item_search.phrases import Meaning
 from app.runtime.caching import cache
 
 _CLEAR_PET = "재활용폐기물_무색페트병"

@@ -20,7 +20,7 @@ NOISY_LOGGERS = (
     "py.warnings",
     "python_multipart",
 )
-"""Loggers that write a line for every message or call. app/worker/_telemetry.py already logs each task."""
+"""Loggers that write a line for every message or call. app/worker/telemetry.py already logs each task."""
 
 
 class JsonFormatter(logging.Formatter):

@@ -6,7 +6,7 @@ from typing import Any
 
 import uvloop
 
-from app.runtime._dns import is_hostname
+from app.runtime.dns import is_hostname
 
 _LOOKUPS = ThreadPoolExecutor(16, thread_name_prefix="dns-caller")
 """Separate from the loop's default executor, so that a lookup never queues behind other work."""

@@ -3,7 +3,7 @@
 import gc
 
 from app import tracing
-from app.runtime import _dns
+from app.runtime import dns
 from app.runtime.logs import configure_logging
 from app.settings import ProcessSettings
 
@@ -16,7 +16,7 @@ def configure_process(service: str, settings: ProcessSettings) -> None:
 
 def configure_untraced_process(settings: ProcessSettings) -> None:
     configure_logging(settings.log_level)
-    _dns.install()
+    dns.install()
 
 
 def freeze_gc() -> None:

@@ -14,10 +14,10 @@ from app.model_client.errors import FAIL, CallFailed
 from app.rules.advice import Advice
 from app.state.record import Reason, Step
 from app.state.steps import StepInput
-from app.steps._forms import DisposalAnswer, WasteClassification
-from app.steps._picture import picture_url
-from app.steps._prompts import ANSWER_INSTRUCTION, VISION_INSTRUCTION, describe_advice
-from app.steps._result import (
+from app.steps.forms import DisposalAnswer, WasteClassification
+from app.steps.picture import picture_url
+from app.steps.prompts import ANSWER_INSTRUCTION, VISION_INSTRUCTION, describe_advice
+from app.steps.result import (
     advice_for_vision_output,
     answer_without_rule,
     apply_rule,

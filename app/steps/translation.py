@@ -11,7 +11,7 @@ from app.domain.builtin_reply import write_builtin_reply
 from app.domain.languages import Language, get_stored_language
 from app.rules.advice import Advice, summarize_item
 from app.rules.catalogue import ITEMS, RULES
-from app.steps._result import advice_for_vision_output, answer_without_rule, find_insufficiencies, other_guesses
+from app.steps.result import advice_for_vision_output, answer_without_rule, find_insufficiencies, other_guesses
 
 
 def translate_result(

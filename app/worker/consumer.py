@@ -13,9 +13,9 @@ from kombu.connection import Connection
 from kombu.message import Message
 
 from app.messaging.amqp_io import receive_frames
-from app.worker._returns import REDELIVERED
-from app.worker._subscriptions import Subscriptions
-from app.worker._telemetry import REJECTED
+from app.worker.returns import REDELIVERED
+from app.worker.subscriptions import Subscriptions
+from app.worker.telemetry import REJECTED
 
 logger = logging.getLogger(__name__)
 

@@ -20,7 +20,7 @@ from kombu.asynchronous.hub import Hub
 from kombu.message import Message
 
 from app.messaging.amqp_io import batched_writes
-from app.worker._returns import resend_redelivered
+from app.worker.returns import resend_redelivered
 
 logger = logging.getLogger(__name__)
 

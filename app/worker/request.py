@@ -14,8 +14,8 @@ from app.messaging.messages import check_message, drop_broker_headers, select_cu
 from app.messaging.routes import build_publish_options, fit_countdown, may_publish
 from app.steps.base_tasks import StepTask
 from app.steps.delivery import StepDelivery
-from app.worker._returns import REDELIVERED
-from app.worker._telemetry import EXPECTED_FAILURES, REJECTED
+from app.worker.returns import REDELIVERED
+from app.worker.telemetry import EXPECTED_FAILURES, REJECTED
 
 logger = logging.getLogger(__name__)
 

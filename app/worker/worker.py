@@ -18,11 +18,11 @@ from app.photos.health import DecodingHealth
 from app.runtime import startup
 from app.runtime.health import Health, serve
 from app.settings import ImageDownloader, ScanWorkerSettings
-from app.worker._absences import CHAIN_TASKS, AbsenceReporter
-from app.worker._subscriptions import WorkerHealth
+from app.worker.absences import CHAIN_TASKS, AbsenceReporter
 from app.worker.consumer import ReportingConsumer
 from app.worker.kinds import choose_kind_and_queues
 from app.worker.pool import DrainingPool
+from app.worker.subscriptions import WorkerHealth
 
 logger = logging.getLogger(__name__)
 

@@ -5,8 +5,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from app import topology
-from infra.library.rabbitmq._model import draw_topology
-from infra.library.rabbitmq._protocols import complete_definitions
+from infra.library.rabbitmq.model import draw_topology
+from infra.library.rabbitmq.protocols import complete_definitions
 
 _ROOT = Path(__file__).parents[2]
 PAGES = (_ROOT / "README.md", _ROOT / "docs" / "explanation" / "architecture.md")

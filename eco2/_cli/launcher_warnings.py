@@ -19,8 +19,8 @@ from eco2._cli.stack import CELERY_APP
 from eco2._engine.clusters import Clusters
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object, is_ready, name_of, namespace_of, namespaced_name
 from eco2._engine.state import DEPLOYMENT, Resource, State, metadata_of
-from infra.library.kubernetes._pod_failures import list_owned, revision_of
 from infra.library.kubernetes.labels import PART_OF
+from infra.library.kubernetes.pod_failures import list_owned, revision_of
 
 _SUBJECT = "celery"
 _PORT_VARIABLE = "ECO2_PROBES_PORT"

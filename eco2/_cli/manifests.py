@@ -10,8 +10,8 @@ from eco2._cli.findings import Finding, failed_finding, ok_finding
 from eco2._cli.stack import Stack
 from eco2._project.program_code import find_calls
 from eco2._project.stack_file import CLUSTER, POSTGRES, PROMETHEUS, TOPOLOGY, eco2_manifest_keys
-from infra.library.kubernetes._releases import read_manifest_version
 from infra.library.kubernetes.manifests import Manifest, ManifestError, digest, read
+from infra.library.kubernetes.releases import read_manifest_version
 
 _INSTALLED_BY = {
     "RabbitMQ": (CLUSTER, TOPOLOGY),

@@ -27,11 +27,11 @@ from eco2._engine.kubectl import Object as Object
 if TYPE_CHECKING:
     from infra.services.broker import CLUSTER
     from infra.services.namespaces import POSTGRES, RABBITMQ, REDIS
-    from infra.services.postgres._move import CLUSTER as POSTGRES_CLUSTER
+    from infra.services.postgres.move import CLUSTER as POSTGRES_CLUSTER
 else:
     from eco2.infra.services.broker import CLUSTER
     from eco2.infra.services.namespaces import POSTGRES, RABBITMQ, REDIS
-    from eco2.infra.services.postgres._move import CLUSTER as POSTGRES_CLUSTER
+    from eco2.infra.services.postgres.move import CLUSTER as POSTGRES_CLUSTER
 
 SECRETS = (f"{CLUSTER}-erlang-cookie", f"{CLUSTER}-default-user")
 """The cluster operator creates these Secrets only if they do not exist."""

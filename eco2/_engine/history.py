@@ -10,7 +10,7 @@ from itertools import takewhile
 from typing import Any
 
 from eco2._engine.pulumi import Pulumi
-from infra.library._rollback import HISTORY
+from infra.library.engine.rollback import HISTORY
 
 ROLLBACK_STARTED = "eco2 rollback started"
 ROLLBACK_FINISHED = "eco2 rollback"

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from eco2._base.subprocesses import ProgramError, call_program
-from infra.library.kubernetes._kubeconfig import kubectl_options, list_ambient_files
 from infra.library.kubernetes.context_errors import describe_missing_context
+from infra.library.kubernetes.kubeconfig import kubectl_options, list_ambient_files
 
 Object = dict[str, Any]
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.processes import CommandError, run
-from infra.library._versions import OLDEST_PULUMI, RECOMMENDED_PULUMI, format_version
+from infra.library.engine.versions import OLDEST_PULUMI, RECOMMENDED_PULUMI, format_version
 
 LANGUAGE_HOST = "pulumi-language-python"
 WRAPPER_FOLDER = "pulumi-wrapper"

@@ -10,8 +10,8 @@ from eco2._engine.jobs import is_from_components, is_own_job, stop_job
 from eco2._engine.kubectl import Object
 from eco2._engine.pulumi import Pulumi
 from eco2._engine.state import DEPLOYMENT, JOB, Resource, State, container_images, metadata_of
-from infra.library._rollback import UNRECORDED_VARIABLE
-from infra.library.kubernetes._shared import SHARED
+from infra.library.engine.rollback import UNRECORDED_VARIABLE
+from infra.library.kubernetes.shared import SHARED
 
 _WITHOUT_PROGRAM = ("--run-program=false", "--exec-kind=auto.inline")
 """Unless the program counts as inline, as in the Automation API, even a refresh installs its packages."""

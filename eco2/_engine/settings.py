@@ -17,7 +17,7 @@ from eco2._project.stack_file import (
     qualify_keys,
     qualify_setting_key,
 )
-from infra.library._rollback import ROLLED_BACK_AT
+from infra.library.engine.rollback import ROLLED_BACK_AT
 
 SECRETS = (MODEL_KEY, *PASSWORDS)
 """A workspace generates values for these keys."""

@@ -7,8 +7,8 @@ from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._engine.kubectl import ClusterClient, Object, name_of, namespace_of
 from eco2._engine.watcher import Workload, read_objects
-from infra.library.kubernetes._pod_failures import Cause, Problem
-from infra.library.kubernetes._rollout_status import (
+from infra.library.kubernetes.pod_failures import Cause, Problem
+from infra.library.kubernetes.rollout_status import (
     STATEFUL_KINDS,
     format_delete_command,
     is_starting_up,

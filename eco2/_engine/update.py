@@ -14,7 +14,7 @@ from eco2._engine.recovery import clear_pending_creations, refresh
 from eco2._engine.state import State
 from eco2._engine.stuck_pods import StuckPods
 from eco2._engine.watcher import PodWatcher, Workload
-from infra.library.kubernetes._pod_failures import POLL_SECONDS
+from infra.library.kubernetes.pod_failures import POLL_SECONDS
 
 
 class UpdateFailed(CliError):

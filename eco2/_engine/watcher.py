@@ -9,7 +9,7 @@ from eco2._base.errors import CliError
 from eco2._engine.events import Step
 from eco2._engine.kubectl import ClusterClient
 from eco2._engine.state import Resource, metadata_of
-from infra.library.kubernetes._pod_failures import (
+from infra.library.kubernetes.pod_failures import (
     RESOURCES,
     SCALE_UPS,
     Cause,
@@ -19,7 +19,7 @@ from infra.library.kubernetes._pod_failures import (
     find_problem,
     list_problems,
 )
-from infra.library.kubernetes._rollout_status import STATEFUL_KINDS, has_been_available
+from infra.library.kubernetes.rollout_status import STATEFUL_KINDS, has_been_available
 
 DATABASES = "databases.postgresql.cnpg.io"
 

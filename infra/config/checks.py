@@ -3,7 +3,7 @@
 import re
 from collections.abc import Mapping
 
-from ..library.checks import PASSWORD, SettingsError
+from ..library.engine.checks import PASSWORD, SettingsError
 
 STORE_PASSWORD_LENGTH = 128
 

@@ -5,14 +5,14 @@ from typing import Annotated, Any, cast
 
 import pulumi
 
-from ..library import cluster
-from ..library.checks import SettingsError, check_certificates, check_image, check_name, one_of
-from ..library.kubernetes._live_checks import check_whole_stack
+from ..library.engine.checks import SettingsError, check_certificates, check_image, check_name, one_of
+from ..library.kubernetes import cluster
 from ..library.kubernetes.flows import KUBE_DNS, Addresses, DnsServers, Pods
+from ..library.kubernetes.live_checks import check_whole_stack
 from ..library.protection.lifting import allow_unprotecting_whole_stack
 from ..library.rabbitmq.cluster import BrokerSettings
 from ..library.rabbitmq.flows import OPERATORS_NAMESPACE
-from ._alerting import Alerting
+from .alerting import Alerting
 from .availability import Availability
 from .keys import Group, Key, value
 from .monitoring import Alerts, Monitoring

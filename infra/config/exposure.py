@@ -5,9 +5,9 @@ from typing import Any
 
 import grpc
 
-from ..library._program import has_engine
-from ..library._state import create_state_reader, decode_outputs
-from ..library.checks import SettingsError
+from ..library.engine.checks import SettingsError
+from ..library.engine.program import has_engine
+from ..library.engine.state import create_state_reader, decode_outputs
 from .gateway import Gateway
 from .network import LOAD_BALANCER
 from .services import Api

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from typing import Annotated
 from urllib.parse import urlsplit
 
-from .._app import ANY_HOST, Hosts, normalize_hosts, normalize_origins
-from ..library.checks import SettingsError, one_of
+from ..application import ANY_HOST, Hosts, normalize_hosts, normalize_origins
+from ..library.engine.checks import SettingsError, one_of
 from ..library.kubernetes.flows import SERVICE_HOST
 from .keys import Key
 from .network import LOAD_BALANCER, check_optional_cidrs, client_ranges

@@ -4,7 +4,7 @@ import re
 from dataclasses import dataclass
 from typing import Annotated
 
-from ..library.checks import SettingsError, at_least, one_of
+from ..library.engine.checks import SettingsError, at_least, one_of
 from ..library.kubernetes.resources import quantity
 from .keys import Key
 from .resources import Component

@@ -9,8 +9,8 @@ import pulumi
 import yaml
 from pulumi.runtime.config import is_config_secret
 
-from ..library._yaml import SafeLoader
-from ..library.checks import Check, SettingsError
+from ..library.engine.checks import Check, SettingsError
+from ..library.kubernetes.libyaml import SafeLoader
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,7 @@ import re
 from dataclasses import dataclass, replace
 from typing import Annotated
 
-from ..library.checks import SettingsError, at_least
+from ..library.engine.checks import SettingsError, at_least
 from ..library.kubernetes.resources import quantity
 from ..library.monitoring.prometheus import PrometheusSettings
 from .keys import Group, Key

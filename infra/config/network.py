@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from ipaddress import IPv4Network, ip_network
 from typing import Annotated
 
-from ..library.checks import SettingsError, at_least
+from ..library.engine.checks import SettingsError, at_least
 from ..library.kubernetes.flows import ANYWHERE
 from .keys import Group, Key
 

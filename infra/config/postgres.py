@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 from typing import Annotated
 
-from ..library.checks import SettingsError, check_name, one_of
-from ..library.postgres._flows import OPERATOR_NAMESPACE
+from ..library.engine.checks import SettingsError, check_name, one_of
+from ..library.postgres.flows import OPERATOR_NAMESPACE
 from .backups import Backups
 from .keys import Group, Key
 

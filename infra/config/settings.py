@@ -10,13 +10,13 @@ from typing import Annotated, Any, TypeVar, get_type_hints
 
 import pulumi
 
-from ..library.checks import SettingsError, at_least
-from ..library.kubernetes._live_checks import check_whole_stack
+from ..library.engine.checks import SettingsError, at_least
 from ..library.kubernetes.flows import ANYWHERE as ANYWHERE
+from ..library.kubernetes.live_checks import check_whole_stack
 from ..library.kubernetes.resources import amount, quantity
 from ..library.protection.lifting import allow_unprotecting_whole_stack
 from ..library.stores.redis import RedisSettings
-from ._alerting import Alerting
+from .alerting import Alerting
 from .availability import Availability
 from .aws import Aws
 from .backups import Backups

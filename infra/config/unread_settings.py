@@ -13,9 +13,9 @@ from typing import Any
 import pulumi
 import yaml
 
-from ..library._rollback import REPLACED_IMAGES, ROLLED_BACK_AT, ROLLED_BACK_TO
-from ..library._yaml import SafeLoader
-from ..library.checks import SettingsError
+from ..library.engine.checks import SettingsError
+from ..library.engine.rollback import REPLACED_IMAGES, ROLLED_BACK_AT, ROLLED_BACK_TO
+from ..library.kubernetes.libyaml import SafeLoader
 from ..library.kubernetes.manifests import find_project_root
 from .keys import declarations
 

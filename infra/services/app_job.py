@@ -5,12 +5,12 @@ from dataclasses import dataclass
 
 import pulumi
 
-from ..library._job import DEADLINE_SECONDS as DEADLINE_SECONDS
-from ..library._job import NO_SIDECAR as NO_SIDECAR
-from ..library._job import REPLACED_IF_FAILED as REPLACED_IF_FAILED
-from ..library._job import RETRIES as RETRIES
-from ..library._job import Job, JobArgs
-from ..library._job import job_spec as job_spec
+from ..library.kubernetes.job import DEADLINE_SECONDS as DEADLINE_SECONDS
+from ..library.kubernetes.job import NO_SIDECAR as NO_SIDECAR
+from ..library.kubernetes.job import REPLACED_IF_FAILED as REPLACED_IF_FAILED
+from ..library.kubernetes.job import RETRIES as RETRIES
+from ..library.kubernetes.job import Job, JobArgs
+from ..library.kubernetes.job import job_spec as job_spec
 from .app_service import AppPodArgs
 
 

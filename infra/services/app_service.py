@@ -6,10 +6,10 @@ from dataclasses import dataclass, field, replace
 import pulumi
 from pulumi_kubernetes.core import v1 as core
 
-from .._app import topology
+from ..application import topology
 from ..config.cluster import Images
 from ..config.services import Beat, Replicated
-from ..library.checks import SettingsError
+from ..library.engine.checks import SettingsError
 from ..library.kubernetes.credentials import FINGERPRINT, fingerprint
 from ..library.kubernetes.placement import fast_eviction_tolerations
 from ..library.kubernetes.probes import METRICS, Port
@@ -24,7 +24,7 @@ from ..library.kubernetes.workload import (
     WorkloadArgs,
     worker_rollout,
 )
-from ._declared import build_mesh_labels
+from .declared import build_mesh_labels
 from .platform import Platform, broker_config_maps, broker_env, log_env, tracing_env
 
 HEALTH = Port(name="health", number=9001)

@@ -6,7 +6,7 @@ from typing import Any
 
 import pulumi
 
-from .._app import topology
+from ..application import topology
 from ..config.services import HPA, KEDA, Api, Worker
 from ..library.kubernetes.autoscaling import (
     COUNTER_TAGS,

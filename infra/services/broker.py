@@ -6,11 +6,11 @@ from dataclasses import dataclass
 
 import pulumi
 
-from .._app import SERVICES, model_timeout
-from .._app import topology as app_topology
+from ..application import SERVICES, model_timeout
+from ..application import topology as app_topology
 from ..config.settings import Settings
-from ..library.cluster import Cluster
-from ..library.kubernetes import _priority
+from ..library.kubernetes import priority
+from ..library.kubernetes.cluster import Cluster
 from ..library.kubernetes.flows import Flow
 from ..library.rabbitmq.cluster import PLUGINS
 from ..library.rabbitmq.component import RabbitMQ
@@ -49,7 +49,7 @@ def declare_broker(config: Settings, *needed: pulumi.Resource) -> RabbitMQ:
         operators=config.operators,
         storage_class=config.storage.storage_class,
         protect_data=config.storage.protect_data,
-        priority_class=config.storage.priority_class or _priority.ECO2,
+        priority_class=config.storage.priority_class or priority.ECO2,
         node_domain=settings.node_domain,
     )
     return RabbitMQ(

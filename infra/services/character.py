@@ -6,13 +6,13 @@ from dataclasses import dataclass
 import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs
 
-from .._app import topology
+from ..application import topology
 from ..config.services import Character as CharacterSettings
 from ..config.services import Savers
 from ..library.kubernetes.credentials import plain_env
 from ..library.kubernetes.probes import Port
 from ..library.kubernetes.workload import CACHE, KEEP_ALL, NAMES_SETTLE_SECONDS, ROUTES_SETTLE_SECONDS, Exposure
-from . import _declared
+from . import declared
 from .app_job import AppJob, AppJobArgs
 from .app_service import AppService, AppServiceArgs, OnPlatform, service_args
 from .platform import Credentials, broker_config_maps, broker_env, bus_env, log_env, postgres_env
@@ -56,13 +56,13 @@ class Character(pulumi.ComponentResource):
 
 
 def migration_args(args: CharacterArgs) -> AppJobArgs:
-    return job_args(args, _declared.module_arguments(MIGRATION), postgres_env(args.platform), {})
+    return job_args(args, declared.module_arguments(MIGRATION), postgres_env(args.platform), {})
 
 
 def warm_up_args(args: CharacterArgs) -> AppJobArgs:
     platform = args.platform
     env = [*broker_env(platform, SERVICE), *postgres_env(platform), *log_env(platform)]
-    return job_args(args, _declared.module_arguments(WARM_UP), env, broker_config_maps(platform))
+    return job_args(args, declared.module_arguments(WARM_UP), env, broker_config_maps(platform))
 
 
 def job_args(

@@ -10,14 +10,14 @@ from dataclasses import replace
 from typing import cast
 from urllib.parse import urlsplit
 
-from .._app import topology
+from ..application import topology
 from ..config.cluster import Rabbitmq, parse_dns_servers
 from ..config.gateway import Gateway
 from ..config.kafka import Kafka, addresses
 from ..config.network import LOAD_BALANCER, Network, cidrs, client_ranges, port_numbers
 from ..config.services import Model, Tracing
-from ..library.cluster import Cluster, Operators
 from ..library.kubernetes import operators
+from ..library.kubernetes.cluster import Cluster, Operators
 from ..library.kubernetes.flows import (
     ANYWHERE,
     EVERY_NAMESPACE,
@@ -33,7 +33,6 @@ from ..library.kubernetes.flows import (
 from ..library.kubernetes.probes import METRICS
 from ..library.monitoring import targets
 from ..library.rabbitmq import cluster as rabbitmq
-from ..library.rabbitmq._operators import DEFAULT_RELEASES, OperatorReleases
 from ..library.rabbitmq.flows import (
     CLUSTER_OPERATOR,
     TO_OTHER_BROKERS,
@@ -43,8 +42,9 @@ from ..library.rabbitmq.flows import (
     of_operators,
     pods_of_brokers,
 )
+from ..library.rabbitmq.operators import DEFAULT_RELEASES, OperatorReleases
 from ..library.stores import redis, replicated
-from . import _builtin_model, _declared, _metrics, authz, character, gateway, namespaces, rewards, scan, webhooks
+from . import authz, builtin_model, character, declared, gateway, metrics, namespaces, rewards, scan, webhooks
 from .broker import CLUSTER
 from .kafka import clients as kafka_clients
 from .kafka import connect as kafka_connect
@@ -74,7 +74,7 @@ def _without_kafka_clients(clients: Iterable[Pods]) -> tuple[Pods, ...]:
 GATEWAY = PODS[gateway.SERVICE]
 API = PODS[scan.API]
 SCAN_WORKER = PODS[scan.WORKER]
-_BUILTIN_MODEL = PODS[_builtin_model.SERVICE]
+_BUILTIN_MODEL = PODS[builtin_model.SERVICE]
 REWARD_WORKER = PODS[rewards.WORKER]
 WEBHOOK_WORKER = PODS[webhooks.WORKER]
 BEAT = PODS[rewards.BEAT]
@@ -107,10 +107,10 @@ USE_KUBERNETES = (CLUSTER_OPERATOR, TOPOLOGY_OPERATOR, BROKERS)
 _SEND_TRACES = _select_pods(lambda service: service.traced)
 TRACED = _without_kafka_clients(_SEND_TRACES)
 """The services that send traces in a stack without Kafka."""
-IN_MESH = _select_pods(_declared.is_in_mesh)
+IN_MESH = _select_pods(declared.is_in_mesh)
 """The pods that get Istio sidecars."""
 MEASURED = (
-    *((PODS[service.name], (port.number,)) for service, port in _metrics.PORTS.items()),
+    *((PODS[service.name], (port.number,)) for service, port in metrics.PORTS.items()),
     *((pods, (METRICS.number,)) for pods in (REDIS, _SENTINELS, POSTGRES)),
     (BROKERS, (rabbitmq.METRICS_PORT,)),
     (CLUSTER_OPERATOR, (operators.CLUSTER_OPERATOR_PORT,)),
@@ -226,7 +226,7 @@ def _list_model_flows(network: Network, model: Model) -> Iterator[Flow]:
     outside = cidrs("modelCidrs", network.model_cidrs)
     for client in _clients_of(topology.Server.MODEL):
         if model.is_builtin:
-            yield Flow(client, _BUILTIN_MODEL, (_builtin_model.HTTP.number,))
+            yield Flow(client, _BUILTIN_MODEL, (builtin_model.HTTP.number,))
         else:
             yield _flow_to_url(client, model.base_url, outside, network.model_pod_port)
     is_restricted = not model.is_builtin and ANYWHERE not in outside

@@ -9,8 +9,8 @@ import pulumi
 from pulumi_kubernetes.apps import v1 as apps
 from pulumi_kubernetes.core import v1 as core
 
-from .._app import DRAIN_SECONDS as DRAIN_SECONDS
-from .._app import (
+from ..application import DRAIN_SECONDS as DRAIN_SECONDS
+from ..application import (
     HEALTH_PORT,
     HTTP_PORT,
     HTTPS_PORT,
@@ -21,22 +21,22 @@ from .._app import (
     max_drain_seconds,
     normalize_origins,
 )
-from .._app import HEALTH_TLS_PORT as _HEALTH_TLS_PORT
-from .._app import Certificate as _Certificate
-from .._app import Gateway as Configuration
+from ..application import HEALTH_TLS_PORT as _HEALTH_TLS_PORT
+from ..application import Certificate as _Certificate
+from ..application import Gateway as Configuration
 from ..config.gateway import Gateway as GatewaySettings
-from ..library.kubernetes._dns import build_dns_config
 from ..library.kubernetes.credentials import fingerprint
 from ..library.kubernetes.disruption import one_at_a_time
+from ..library.kubernetes.dns import build_dns_config
 from ..library.kubernetes.labels import metadata_of, selector
 from ..library.kubernetes.placement import spread
 from ..library.kubernetes.probes import Port, by_http
 from ..library.kubernetes.resources import amount, requirements
 from ..library.kubernetes.security import APP_UID, container_context, pod_context
 from ..library.kubernetes.workload import KEEP_ALL, own_pod_spec, replicated, volume
-from . import _api_service, authz, namespaces
-from ._declared import build_mesh_labels
+from . import api_service, authz, namespaces
 from .app_service import OnPlatform
+from .declared import build_mesh_labels
 
 APPLICATION = "scan"
 SERVICE = "gateway"
@@ -74,11 +74,11 @@ class GatewayArgs(OnPlatform):
 
     @property
     def drain_seconds(self) -> int:
-        return _api_service.IP_TARGET_DRAIN_SECONDS if self.is_ip_target else DRAIN_SECONDS
+        return api_service.IP_TARGET_DRAIN_SECONDS if self.is_ip_target else DRAIN_SECONDS
 
     @property
     def _timeouts(self) -> pulumi.CustomTimeouts | None:
-        minutes = _api_service.IP_TARGET_START_MINUTES * (self.settings.replicas + 1)
+        minutes = api_service.IP_TARGET_START_MINUTES * (self.settings.replicas + 1)
         return pulumi.CustomTimeouts(update=f"{minutes}m") if self.is_ip_target else None
 
 
@@ -122,7 +122,7 @@ def configured(args: GatewayArgs) -> Configuration:
         authz=Address(host=f"{authz.SERVICE}.{namespaces.AUTH}.svc", port=cast(int, authz.GRPC.number), is_fixed=True),
         heap_bytes=int(HEAP_SHARE * amount(settings.memory_limit)),
         tokens=tokens if settings.issuer else None,
-        hosts=settings.list_hosts(_api_service.NAME, args.namespace),
+        hosts=settings.list_hosts(api_service.NAME, args.namespace),
         otlp_endpoint=args.platform.otlp_endpoint,
         cors_origins=normalize_origins(settings.cors_origins.split(",")),
         certificate=_CERTIFICATE if settings.tls_secret else None,

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 
 import pulumi
 
-from .._app import topology
-from ..library.kubernetes import _priority, _readiness_gates, namespaces
+from ..application import topology
+from ..library.kubernetes import namespaces, priority, readiness_gates
 from ..library.protection.lifting import unprotect_with
 from ..library.protection.subjects import Subject
 from ..library.rabbitmq.flows import OPERATORS_NAMESPACE
@@ -32,7 +32,7 @@ ALL = (OPERATORS, RABBITMQ, REDIS, POSTGRES, *APP, MONITORING)
 @dataclass(frozen=True, kw_only=True)
 class NamespacesArgs(namespaces.NamespacesArgs):
     names: Sequence[str] = ALL
-    priority_class: str = _priority.ECO2
+    priority_class: str = priority.ECO2
     own_prometheus: bool = True
     """Whether the stack installs Prometheus."""
     has_readiness_gates: bool = False
@@ -40,7 +40,7 @@ class NamespacesArgs(namespaces.NamespacesArgs):
 
     def _extra_labels(self, namespace: pulumi.Input[str]) -> dict[str, str]:
         is_gated = self.has_readiness_gates and namespace == SCAN
-        return dict.fromkeys(_readiness_gates.READINESS_GATE_LABELS, "enabled") if is_gated else {}
+        return dict.fromkeys(readiness_gates.READINESS_GATE_LABELS, "enabled") if is_gated else {}
 
     def _has_sidecars(self, namespace: pulumi.Input[str]) -> bool:
         return self.in_mesh and namespace in APP

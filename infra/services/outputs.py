@@ -6,7 +6,7 @@ from pulumi_kubernetes.core.v1.outputs import ServiceSpec, ServiceStatus
 
 from ..config.gateway import Gateway
 from ..library.rabbitmq.cluster import MANAGEMENT_PORT
-from ._api_service import HTTP_PORT, HTTPS_PORT
+from .api_service import HTTP_PORT, HTTPS_PORT
 from .namespaces import RABBITMQ, SCAN
 from .scan import API
 
@@ -28,7 +28,7 @@ def exports(
     pods_end_tls = bool(gateway and gateway.tls_secret)
     if public_url:
         url = pulumi.Output.from_input(public_url.removesuffix("/"))
-    elif gateway and not gateway._client_ranges:
+    elif gateway and not gateway.client_ranges:
         url = pulumi.Output.from_input(_FORWARDED_TLS_URL if pods_end_tls else _FORWARDED_URL)
     else:
         url = api_url(scan_api)
@@ -56,7 +56,7 @@ def format_port_forward(port: int, *, pods_end_tls: bool) -> str:
 def users_of(gateway: Gateway) -> str:
     if gateway.issuer:
         return f"Anyone with a token from {gateway.issuer} for the audience {gateway.audience}"
-    callers = f"Anyone in {', '.join(gateway._client_ranges)}" if gateway._client_ranges else "Only a port-forward"
+    callers = f"Anyone in {', '.join(gateway.client_ranges)}" if gateway.client_ranges else "Only a port-forward"
     return f"{callers}, as the user named in X-User-ID. Set eco2:authIssuer to require tokens"
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs, Secret
 
-from .._app import topology
+from ..application import topology
 from ..config.cluster import Images, Rabbitmq
 from ..config.kafka import KAFKA, RABBITMQ
 from ..config.settings import Postgres, Redis

@@ -6,7 +6,7 @@ from typing import cast
 import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs, Service
 
-from .._app import Address, model_timeout
+from ..application import Address, model_timeout
 from ..config.gateway import Gateway as GatewaySettings
 from ..config.services import Api, Model, Webhooks, Worker
 from ..library.kubernetes.credentials import plain_env, secret_env
@@ -21,7 +21,7 @@ from ..library.kubernetes.workload import (
     Exposure,
     service_spec,
 )
-from . import _api_service, _builtin_model, character, gateway, namespaces
+from . import api_service, builtin_model, character, gateway, namespaces
 from .app_service import HEALTH, AppService, AppServiceArgs, OnPlatform, service_args
 from .gateway import Gateway, GatewayArgs
 from .platform import Credentials, redis_env
@@ -85,8 +85,8 @@ class Scan(pulumi.ComponentResource):
         """Declares the workers' prerequisite: the built-in model, or the key of an external one."""
         if not args.model.is_builtin:
             return credentials.secret(MODEL_SECRET, {MODEL_KEY: args.model.api_key})
-        server = _builtin_model.build_server_args(args, args.model)
-        return AppService(_builtin_model.SERVICE, server, pulumi.ResourceOptions(parent=self))
+        server = builtin_model.build_server_args(args, args.model)
+        return AppService(builtin_model.SERVICE, server, pulumi.ResourceOptions(parent=self))
 
     def _declare_gateway(self, args: ScanArgs, settings: GatewaySettings, api: AppService) -> Service:
         """Declares the gateway. The Service stays a child of the API, or Pulumi would replace it and its address."""
@@ -113,7 +113,7 @@ class Scan(pulumi.ComponentResource):
 
 
 def public(args: ScanArgs, target: Port) -> Exposure:
-    return _api_service.build_service_exposure(
+    return api_service.build_service_exposure(
         args.api,
         target,
         on_aws=args.on_aws,
@@ -204,7 +204,7 @@ def model_env(model: Model, namespace: str = namespaces.SCAN, *, high_availabili
     address = {"MODEL_BASE_URL": model.base_url, "MODEL_VISION": model.vision, "MODEL_ANSWER": model.answer}
     if model.is_builtin:
         return plain_env(
-            address | {"MODEL_BASE_URL": _builtin_model.base_url(namespace, high_availability=high_availability)}
+            address | {"MODEL_BASE_URL": builtin_model.base_url(namespace, high_availability=high_availability)}
         )
     return [*plain_env(address), secret_env("MODEL_API_KEY", MODEL_SECRET, MODEL_KEY)]
 

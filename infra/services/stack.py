@@ -8,7 +8,7 @@ import pulumi
 
 from ..config.services import KEDA
 from ..config.settings import Settings
-from ..library.kubernetes import _priority
+from ..library.kubernetes import priority
 from ..library.kubernetes.flows import Flow
 from ..library.kubernetes.manifests import Manifest
 from ..library.kubernetes.network import Network
@@ -16,22 +16,22 @@ from ..library.kubernetes.operators import Operator
 from ..library.monitoring.operator import operator_args
 from ..library.monitoring.prometheus import Prometheus, PrometheusArgs
 from ..library.monitoring.targets import OPERATOR, PROMETHEUS
-from ..library.rabbitmq._operators import DEFAULT_RELEASES, OperatorReleases, load_releases
 from ..library.rabbitmq.cluster import amqp_port
 from ..library.rabbitmq.component import RabbitMQ
+from ..library.rabbitmq.operators import DEFAULT_RELEASES, OperatorReleases, load_releases
 from ..library.stores.redis import Redis, RedisArgs
 from ..library.stores.replicated import RedisWithSentinels
 from . import namespaces
 from .aws.cloud import Cloud
 from .broker import Messaging, after
 from .flows import can_worker_reach_internet, dns_servers, flows
-from .monitoring import _alerting, _stores, targets
+from .monitoring import alerting, stores, targets
 from .monitoring.alerts import AlertRules, AlertRulesArgs
 from .monitoring.dashboards.configmaps import Dashboards, DashboardsArgs
 from .namespaces import Namespaces, NamespacesArgs
 from .network import NetworkArgs
 from .platform import Platform
-from .postgres import _guards, _replicated
+from .postgres import guards, replicated
 from .postgres.server import Postgres, PostgresArgs
 
 
@@ -44,7 +44,7 @@ def verify_manifests(config: Settings) -> None:
         Manifest("topologyOperatorManifest", operators.topology_manifest, operators.topology_sha256).verified()
     if monitoring.operator:
         Manifest("prometheusOperatorManifest", monitoring.manifest, monitoring.sha256).verified()
-    _replicated.verify_manifest(config)
+    replicated.verify_manifest(config)
 
 
 def _operator_releases(config: Settings) -> OperatorReleases:
@@ -74,7 +74,7 @@ def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:
         namespaces.EVENTS: config.kafka.is_used,
     }
     names = [name for name in (*namespaces.ALL, namespaces.EVENTS) if needed.get(name, True)]
-    names += _replicated.operator_namespaces(config)
+    names += replicated.operator_namespaces(config)
     own_prometheus = config.monitoring.operator
     spaces = Namespaces(
         "namespace",
@@ -83,10 +83,10 @@ def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:
             in_mesh=config.network.istio,
             own_prometheus=own_prometheus,
             names=names,
-            priority_class="" if config.storage.priority_class else _priority.ECO2,
+            priority_class="" if config.storage.priority_class else priority.ECO2,
             has_readiness_gates=config.api.has_ip_targets,
         ),
-        pulumi.ResourceOptions(transformations=[_guards.make_namespace_check_transformation(config)]),
+        pulumi.ResourceOptions(transformations=[guards.make_namespace_check_transformation(config)]),
     )
     rows = flows(
         config.network,
@@ -106,8 +106,8 @@ def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:
         releases=_operator_releases(config),
         high_availability=config.availability.high,
     )
-    rows += tuple(_alerting.list_network_flows(config))
-    rows = _replicated.adapt_flows(rows, config, aws.backup_url)
+    rows += tuple(alerting.list_network_flows(config))
+    rows = replicated.adapt_flows(rows, config, aws.backup_url)
     args = NetworkArgs(flows=rows, dns=dns_servers(config.network), monitoring=spaces.monitoring, names=names)
     return ClosedNamespaces(policies=Network("network", args, after(spaces)), flows=rows, monitoring=spaces.monitoring)
 
@@ -121,7 +121,7 @@ def declare_redis(config: Settings, aws: Cloud, network: ClosedNamespaces) -> Re
         namespace=namespaces.REDIS,
         settings=config.redis,
         images=config.images,
-        storage=_priority.with_default_priority_class(config.storage),
+        storage=priority.with_default_priority_class(config.storage),
         avoid_domain=config.rabbitmq.node_domain,
         external_host=aws.redis_host,
         rewrite_seconds=REDIS_REWRITE_SECONDS,
@@ -135,12 +135,12 @@ def declare_postgres(config: Settings, aws: Cloud, network: ClosedNamespaces) ->
         namespace=namespaces.POSTGRES,
         settings=config.postgres,
         images=config.images,
-        storage=_priority.with_default_priority_class(config.storage),
+        storage=priority.with_default_priority_class(config.storage),
         avoid_domain=config.rabbitmq.node_domain,
         external_host=aws.postgres_host,
         is_followed=config.kafka.is_used,
     )
-    return _replicated.PostgresStore(
+    return replicated.PostgresStore(
         "postgres", args, config, after(network.policies, *aws.volumes, *aws.backups), aws.backup_url
     )
 
@@ -190,7 +190,7 @@ def declare_monitoring(config: Settings, aws: Cloud, network: ClosedNamespaces, 
         own_operators=config.rabbitmq.own_operators,
         releases=_operator_releases(config),
     )
-    rows += tuple(_stores.list_scrape_targets(config))
+    rows += tuple(stores.list_scrape_targets(config))
     monitors = targets.TargetsArgs(
         rows=rows,
         broker=cast(str, broker.name),
@@ -204,7 +204,7 @@ def declare_monitoring(config: Settings, aws: Cloud, network: ClosedNamespaces, 
         settings=config.alerts,
         brokers=config.rabbitmq.replicas,
         release=settings.release,
-        further=_stores.build_alert_groups(config),
+        further=stores.build_alert_groups(config),
         broker=f"{broker.namespace}/{broker.name}",
         watched=watched,
         own_prometheus=settings.operator,
@@ -219,11 +219,11 @@ def declare_monitoring(config: Settings, aws: Cloud, network: ClosedNamespaces, 
             namespace=namespaces.MONITORING,
             settings=settings,
             images=config.images,
-            storage=_priority.with_default_priority_class(config.storage),
+            storage=priority.with_default_priority_class(config.storage),
             watched=watched,
             avoid_domain=config.rabbitmq.node_domain,
-            replicas=_alerting.monitoring_replica_count(config),
+            replicas=alerting.monitoring_replica_count(config),
             alertmanager=has_receivers,
         )
         Prometheus(PROMETHEUS, server, after(*defined, *aws.volumes))
-        _alerting.declare_alertmanager(config, after(*defined, *aws.volumes))
+        alerting.declare_alertmanager(config, after(*defined, *aws.volumes))

@@ -4,9 +4,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from .._app import ECO2, VHOST
+from ..application import ECO2, VHOST
 from ..library.rabbitmq import topology, users
-from ..library.rabbitmq._protocols import Definitions, Rights
+from ..library.rabbitmq.protocols import Definitions, Rights
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -14,7 +14,7 @@ from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.parallel import collect_results
 from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT
-from infra.library.rabbitmq._versions import NEWEST_SERIES
+from infra.library.rabbitmq.versions import NEWEST_SERIES
 from lab.builder import conda
 from lab.builder.archives import SEARCH_PATH, ImageConfig, write_archive, write_layer
 from lab.builder.debian import (

@@ -46,7 +46,7 @@ def write_sbom(checkout: Checkout, out: Path) -> None:
 
 def read_decoder_versions(archive: Path) -> dict[str, str]:
     """Run the image, and return the versions of its photo decoders by ``vendor:product``."""
-    program = Path(__file__).with_name("_photo_decoders.py").read_text()
+    program = Path(__file__).with_name("photo_decoders.py").read_text()
     with Cache(get_cache_root()).temporary_directory() as storage:
         return dict(json.loads(Buildah(storage).run_in_archive(archive, "python", "-c", program)))
 

@@ -1,6 +1,6 @@
 """Rules for the RabbitmqCluster: the number of brokers, their placement and their resources."""
 
-from .._operators import BROKER_POD, BROKER_SET, select_parts
+from ..operators import BROKER_POD, BROKER_SET, select_parts
 from ..resources import Part, Resource, as_mapping, as_sequence, has_unknown
 from ..rule import Setting, Violations, rule
 from ..workloads import CLUSTER, Pods

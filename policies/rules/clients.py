@@ -9,11 +9,11 @@ from eco2._routing.keys import parse_key
 from eco2._routing.objects import Binding
 from eco2._routing.router import Message
 
-from .._topology.specs import Location, locate
-from .._topology.style import ARCHIVE, DEAD, DELAY, list_styled, list_work_queues
-from .._topology.vhosts import DeclaredVhost, read_topologies
 from ..resources import UNKNOWN, Part, Resource, Stack
 from ..rule import Setting, Violations, is_named, rule
+from ..topology.specs import Location, locate
+from ..topology.style import ARCHIVE, DEAD, DELAY, list_styled, list_work_queues
+from ..topology.vhosts import DeclaredVhost, read_topologies
 from ..workloads import Pods
 from .queues import pattern_matches
 

@@ -1,6 +1,6 @@
 """Rules for stored data: volumes are encrypted, and no update deletes them."""
 
-from .._operators import VOLUMES, list_parts
+from ..operators import VOLUMES, list_parts
 from ..resources import UNKNOWN, Resource, Stack, as_mapping, known_or_none
 from ..rule import Setting, Violations, rule
 from ..workloads import MONITORING, POSTGRES

@@ -3,7 +3,7 @@
 import re
 from fnmatch import fnmatchcase
 
-from .._operators import IMAGES, list_parts, list_pod_templates
+from ..operators import IMAGES, list_parts, list_pod_templates
 from ..resources import UNKNOWN, Part, Resource, Stack
 from ..rule import EnforcementLevel, Setting, Violations, is_named, rule
 from ..workloads import CLUSTER, POSTGRES, WITH_PODS, WORKLOADS, Pods

@@ -4,10 +4,10 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from .._operators import LISTENERS, SERVICES, list_parts
 from ..addresses import PRIVATE, covers_internet, parse_networks
 from ..celery_apps import ACME_SOLVER, celery_process
 from ..envoy import listener_requires_tokens
+from ..operators import LISTENERS, SERVICES, list_parts
 from ..resources import (
     UNKNOWN,
     Part,

@@ -9,8 +9,11 @@ from eco2._routing.objects import Binding, Exchange
 from eco2._routing.router import Message
 from eco2._routing.settings import CLASSIC
 
-from .._topology.specs import omits_durable
-from .._topology.style import (
+from ..celery_apps import TASKS
+from ..resources import Resource, Stack, known_or_none
+from ..rule import Setting, Violations, is_named, rule
+from ..topology.specs import omits_durable
+from ..topology.style import (
     ARCHIVE,
     DEAD,
     DELAY,
@@ -24,10 +27,7 @@ from .._topology.style import (
     list_styled_queues,
     list_work_queues,
 )
-from .._topology.vhosts import DeclaredVhost, read_topologies
-from ..celery_apps import TASKS
-from ..resources import Resource, Stack, known_or_none
-from ..rule import Setting, Violations, is_named, rule
+from ..topology.vhosts import DeclaredVhost, read_topologies
 
 EXACT = re.compile(r"\^((?:[A-Za-z0-9_]|\\[^A-Za-z0-9])+)\$")
 """A pattern for one name: anchored, and every character that could mean something else is escaped."""

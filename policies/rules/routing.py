@@ -7,11 +7,11 @@ from eco2._routing.causes import Cause
 from eco2._routing.findings import group_problems
 from eco2._routing.objects import Problem
 
-from .._topology import checks
-from .._topology.provider import ProviderResource
-from .._topology.vhosts import read_topologies
 from ..resources import Resource, Stack, Violation
 from ..rule import EXEMPT, Violations, rule
+from ..topology import checks
+from ..topology.provider import ProviderResource
+from ..topology.vhosts import read_topologies
 
 
 def _to_violations(stack: Stack, problems: Iterable[Problem], exempt: dict[str, str]) -> Violations:

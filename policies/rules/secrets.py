@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from .._operators import CONFIGURATION, EDITION, list_parts
+from ..operators import CONFIGURATION, EDITION, list_parts
 from ..resources import Resource, as_mapping, is_within_path
 from ..rule import Setting, Violations, rule
 from ..workloads import Pods, pod_rule

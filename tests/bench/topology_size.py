@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterator
 from multiprocessing import get_context
 
 from eco2._routing.findings import group_problems, list_problems
-from policies._topology.vhosts import read_topologies
 from policies.resources import Resource, Stack
+from policies.topology.vhosts import read_topologies
 from tests.unit.policies.topologies import analyze, binding, exchange, plain, policy, queue
 
 HIGHEST_RATIO = 15

@@ -12,9 +12,9 @@ import yaml
 from eco2._base.paths import FOLDER, TOPOLOGY_OPERATOR_NEXT, Checkout, read_environment
 from eco2._project.project import create_project
 from eco2._project.stack_file import CLUSTER, POSTGRES, TOPOLOGY
-from infra.library.kubernetes._default_manifests import DEFAULT_MANIFESTS
-from infra.library.kubernetes._releases import read_manifest_version
+from infra.library.kubernetes.default_manifests import DEFAULT_MANIFESTS
 from infra.library.kubernetes.manifests import Manifest, digest
+from infra.library.kubernetes.releases import read_manifest_version
 from lab.builder.substitutes import Substitutes
 from lab.builder.tools import CLOUDNATIVE_PG, CLOUDNATIVE_PG_BEFORE
 from lab.clients.shell import Shell

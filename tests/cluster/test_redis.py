@@ -25,7 +25,7 @@ NAME = "test-redis"
 WELL_SECONDS = 240
 PROGRAM = f"""
 import json, os
-from infra.library.cluster import Cluster, Images
+from infra.library.kubernetes.cluster import Cluster, Images
 from infra.library.stores.component import Redis
 
 given = json.loads(os.environ["ARGUMENTS"])

@@ -22,7 +22,7 @@ import pytest
 from app import topology
 from eco2._base.cache import Cache
 from eco2._base.paths import FOLDER, Checkout, get_cache_root, read_environment
-from infra.library.kubernetes._ownership import OWNER
+from infra.library.kubernetes.ownership import OWNER
 from lab.builder.building import build_images_in_background, build_tools_in_background
 from lab.builder.images import NEXT_BROKER, OLD_BROKER, ONLY_FOR_ECO2, SERIES_VARIABLE
 from lab.chaos.clients import PHOTO, SCAN_TIMEOUT_SECONDS

@@ -11,7 +11,7 @@ import pytest
 from playwright.sync_api import Browser
 
 from eco2._cli.containers.engine import uses_lab_images
-from infra.library.rabbitmq._versions import NEWEST_IMAGE
+from infra.library.rabbitmq.versions import NEWEST_IMAGE
 from lab.builder.images import NEXT_SERIES, get_selected_series
 from lab.clients.rewards import RewardRows
 from tests.common.broker_series import require_next_broker

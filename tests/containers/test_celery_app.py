@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 from kombu import Connection
 
-from infra.library.celery import _vhost
+from infra.library.celery import vhost
 from infra.library.celery.arguments import Beat
 from tests.certificates import Authority, Certificate
 from tests.common.clients import wait_for
@@ -139,7 +139,7 @@ def test_dead_letters_can_be_listed_and_retried(shop: Shop) -> None:
     with shop.running(DEFAULT):
         killer = shop.publish("answer = deadly.delay('mended').id")
         astray = shop.publish("answer = add.apply_async((2, 3), routing_key='nowhere').id")
-        wait_for("it is a dead letter", lambda: shop.broker.messages(_vhost.dead_letter_queue("celery")), 180)
+        wait_for("it is a dead letter", lambda: shop.broker.messages(vhost.dead_letter_queue("celery")), 180)
         assert shop.launcher("dead-letters", "celery") == f"{killer} shop.deadly delivery_limit\n"
         assert shop.launcher("dead-letters", "unrouted") == f"{astray} shop.add unrouted\n"
         with pytest.raises(RuntimeError, match="The app has no queue nowhere"):
@@ -159,9 +159,9 @@ def test_unknown_and_expired_tasks_are_dead_lettered_but_failed_are_not(shop: Sh
     with shop.running(DEFAULT):
         assert shop.publish("failing = add.delay(1, 'a'); failing.get(30, propagate=False); answer = failing.failed()")
         unknown = shop.publish("answer = app.send_task('nobody.knows').id")
-        wait_for("both are dead letters", lambda: len(shop.broker.messages(_vhost.dead_letter_queue("celery"))) >= 2)
+        wait_for("both are dead letters", lambda: len(shop.broker.messages(vhost.dead_letter_queue("celery"))) >= 2)
     listed = shop.launcher("dead-letters", "celery").splitlines()
-    shop.broker.purge(_vhost.dead_letter_queue("celery"))
+    shop.broker.purge(vhost.dead_letter_queue("celery"))
     assert sorted(listed) == sorted([f"{expired} shop.add expired", f"{unknown} nobody.knows rejected"])
 
 
@@ -181,16 +181,16 @@ def test_liveness_fails_when_beat_hangs(shop: Shop, tmp_path: Path) -> None:
 
 
 def test_broker_users_have_least_privilege(shop: Shop) -> None:
-    publisher = shop.login(_vhost.publisher_permissions("shop-web", "shop"))
+    publisher = shop.login(vhost.publisher_permissions("shop-web", "shop"))
     worker = shop.env(DEFAULT)
     forbidden = [
         (publisher, "basic_get", "celery"),
         (publisher, "queue_purge", "celery"),
         (publisher, "queue_delete", "celery"),
-        (publisher, "basic_get", _vhost.dead_letter_queue("celery")),
+        (publisher, "basic_get", vhost.dead_letter_queue("celery")),
         (worker, "basic_get", "reports"),
         (worker, "queue_delete", "celery"),
-        (worker, "exchange_delete", _vhost.TASKS),
+        (worker, "exchange_delete", vhost.TASKS),
     ]
     for login, action, name in forbidden:
         with Connection(login["CELERY_BROKER_URL"]) as connection, pytest.raises(Exception, match="ACCESS_REFUSED"):
@@ -259,7 +259,7 @@ def test_clients_verify_broker_ca_and_hostname(shop: Shop, tmp_path: Path) -> No
 
         def by_tls(port: int, trusted: Authority) -> dict[str, str]:
             login = shop.env(DEFAULT)["CELERY_BROKER_URL"].removeprefix("amqp").partition("@")[0]
-            settings = _vhost.build_celery_settings(QUEUES, trusted.certificate.read_text())
+            settings = vhost.build_celery_settings(QUEUES, trusted.certificate.read_text())
             return {"CELERY_BROKER_URL": f"amqps{login}@127.0.0.1:{port}/{VHOST}", "ECO2_CELERY_SETTINGS": settings}
 
         with shop.running(DEFAULT, **by_tls(port, trusted)):

@@ -12,7 +12,7 @@ import amqp
 import pytest
 
 from app import topology
-from infra.library.celery import _vhost
+from infra.library.celery.vhost import DEAD, dead_letter_queue
 from tests.common.clients import wait_for
 from tests.containers.support import celery_shop
 from tests.containers.support.alarms import disk_alarm
@@ -76,8 +76,8 @@ def pod(request: pytest.FixtureRequest, application: Application, tmp_path: Path
     yield Pod(
         lambda words: subprocess.run([*command, *words], check=False, **options),
         connect_to(celery_shop.VHOST),
-        _vhost.DEAD,
-        _vhost.dead_letter_queue("celery"),
+        DEAD,
+        dead_letter_queue("celery"),
         retry="retry",
         discard="discard",
     )

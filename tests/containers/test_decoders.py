@@ -9,7 +9,7 @@ CAN = ROOT / "tests" / "data" / "can.jpg"
 SIGNAL_DECODERS = """
 import os, pathlib, signal, sys
 for file in pathlib.Path("/proc").glob("[0-9]*/cmdline"):
-    if b"app.photos._child" in file.read_bytes().split(b"\\0"):
+    if b"app.photos.child" in file.read_bytes().split(b"\\0"):
         os.kill(int(file.parent.name), signal.Signals[sys.argv[1]])
         print(file.parent.name)
 """

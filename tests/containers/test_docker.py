@@ -8,7 +8,7 @@ import pytest
 
 from eco2._base.processes import run
 from infra import Cluster
-from infra.library.rabbitmq._versions import NEWEST_IMAGE, NEWEST_SERIES
+from infra.library.rabbitmq.versions import NEWEST_IMAGE, NEWEST_SERIES
 from tests.common import manual
 from tests.common.clients import ROOT, wait_for
 from tests.common.releases import LAST_RELEASE

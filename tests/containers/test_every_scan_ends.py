@@ -14,7 +14,7 @@ from unittest.mock import patch
 import pytest
 
 from app import topology
-from app.api._resumer import Resumer
+from app.api.resumer import Resumer
 from app.state.ending import EndingStore
 from app.state.record import CHANGES_CHANNEL, task_key
 from app.state.resuming import MAX_RESUMPTIONS, ResumingStore
@@ -126,7 +126,7 @@ def quick_resumer(application, scenario):
     store = ResumingStore(scenario.state)
     resumer = Resumer(store, EndingStore(scenario.state, ttl_seconds=3600), application.amqp())
     with (
-        patch.multiple("app.api._resumer", _CLAIM_SECONDS=0.5, _CONFIRM_SECONDS=2),
+        patch.multiple("app.api.resumer", _CLAIM_SECONDS=0.5, _CONFIRM_SECONDS=2),
         patch.object(store, "claim_search", return_value=True),
     ):
         resumer.start()

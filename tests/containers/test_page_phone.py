@@ -8,8 +8,8 @@ from playwright.sync_api import Browser, expect
 
 from app.rules import UNKNOWN, UNSURE_TAG
 from app.rules.catalogue import LANGUAGES, Language
-from app.steps._result import advice_for_vision_output, answer_without_rule, other_guesses
 from app.steps.chain import ANSWER_FORM
+from app.steps.result import advice_for_vision_output, answer_without_rule, other_guesses
 from tests.common.advice import advice_for_item
 from tests.common.clients import ModelControl, Scans
 from tests.common.pages import ScanPage, amend_status, describe_guesses

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import pytest
 
 from infra import Queue, Vhost
-from infra.library.rabbitmq._route_refresh import build_timer_variables
+from infra.library.rabbitmq.route_refresh import build_timer_variables
 from tests.common.clients import wait_for
 from tests.containers.support.lone_broker import LoneBroker, run_lone_broker
 from tests.containers.support.vhosts import MISSING_ROUTE, LiveVhost, build_outdating_program, open_vhost, take

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from cyclonedx.validation.json import JsonStrictValidator
 
-from lab.builder._photo_decoders import read_versions
+from lab.builder.photo_decoders import read_versions
 from lab.builder.sbom import SCHEMA
 
 pytestmark = pytest.mark.long

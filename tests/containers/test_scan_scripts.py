@@ -7,7 +7,7 @@ import uuid
 import pytest
 import redis
 
-from app.api import _resumer
+from app.api import resumer
 from app.state.ending import EndingStore
 from app.state.record import (
     NEXT_TURN,
@@ -67,7 +67,7 @@ class Stores:
 
     def search(self):
         self.redis.delete(OUTBOX)
-        _resumer.Resumer(self.resuming, self.endings, self._broker).search()
+        resumer.Resumer(self.resuming, self.endings, self._broker).search()
 
     def read(self, task_id):
         return read_record(self.redis.hgetall(task_key(task_id)))
@@ -79,8 +79,8 @@ class Stores:
 @pytest.fixture
 def stores(application, monkeypatch):
     """Uses a database that the application does not. Its scans have no messages in the application's idle queues."""
-    monkeypatch.setattr(_resumer, "_CONFIRM_SECONDS", 0)
-    monkeypatch.setattr(_resumer, "_PUBLISH_SECONDS", 0)
+    monkeypatch.setattr(resumer, "_CONFIRM_SECONDS", 0)
+    monkeypatch.setattr(resumer, "_PUBLISH_SECONDS", 0)
     options = application.redis().connection_pool.connection_kwargs
     stores = Stores({name: options[name] for name in ("host", "port", "password")} | {"db": 1}, application.amqp())
     with stores.redis:

@@ -8,8 +8,8 @@ import pytest
 from docs._generators.effects import Effect
 from eco2._cli.preview.mounts import find_hidden_data
 from eco2._engine.events import Step
-from infra.library._changes import get_value_at_path
-from infra.library._data import holds_data
+from infra.library.engine.data_resources import holds_data
+from infra.library.kubernetes.changes import get_value_at_path
 from tests.certificates import Authority
 from tests.common.releases import Release
 from tests.preview.change_cases import CASES, DELETION, Case

@@ -22,7 +22,7 @@ WITH_SECRETS = """
 import asyncio, json, pulumi, pulumi_kubernetes as k8s
 from infra import Bucket, Backups, PostgreSQL
 from infra.library import _versions
-from infra.library.kubernetes._live import LiveCluster
+from infra.library.kubernetes.live import LiveCluster
 
 async def read_kubeconfig(provider):
     return json.loads((await LiveCluster.from_settings_of(provider)).kubeconfig)

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from pulumi import automation
 
-from infra.library.kubernetes._live import LiveCluster
+from infra.library.kubernetes.live import LiveCluster
 from tests.preview.offline_stack import offline_stack
 
 

@@ -36,7 +36,7 @@ def launch(folder: Path, program: str) -> str:
 def test_lab_starts_and_ends_a_program_like_the_official_launcher(tmp_path: Path, entry_point: str, code: int) -> None:
     seen = "sys.argv, __file__, __name__, os.getcwd(), pulumi.get_stack(), pulumi.runtime.is_dry_run()"
     (tmp_path / "__main__.py").write_text(
-        f"import os, sys, pulumi, infra.library.checks\nprint({seen})\nsys.exit({code})"
+        f"import os, sys, pulumi, infra.library.engine.checks\nprint({seen})\nsys.exit({code})"
     )
     info = language.ProgramInfo(root_directory=str(tmp_path), program_directory=str(tmp_path), entry_point=entry_point)
     request = language.RunRequest(project="shop", stack="dev", dryRun=True, pwd=str(tmp_path), info=info)

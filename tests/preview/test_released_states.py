@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from infra.library._data import holds_data
+from infra.library.engine.data_resources import holds_data
 from tests.common.releases import RELEASES, Release
 from tests.preview.offline_stack import UP, Json, OfflineStack, offline_stack
 from tests.unit.conftest import ROOT

@@ -7,7 +7,7 @@ import pytest
 
 from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT, Checkout
 from eco2._cli.setup.releases import NEWEST_TOPOLOGY_OPERATOR
-from infra.library.rabbitmq._versions import NEWEST_IMAGE
+from infra.library.rabbitmq.versions import NEWEST_IMAGE
 from lab.builder.substitutes import Substitutes
 from tests.render.checkers import ROOT
 

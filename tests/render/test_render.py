@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from eco2._cli.setup.releases import NEWEST_TOPOLOGY_OPERATOR
-from infra.library.rabbitmq._versions import NEWEST_IMAGE
+from infra.library.rabbitmq.versions import NEWEST_IMAGE
 from tests.render.checkers import files, objects
 from tests.render.conftest import render
 

@@ -173,7 +173,7 @@ def test_breaking_change_is_detected(tmp_path: Path) -> None:
     root = Path(shutil.copytree(LAST_RELEASE.root, tmp_path / "changed"))
     for file, before, after in (
         ("infra/library/kubernetes/resources.py", "    memory_limit: ", "    gpus: int\n    memory_limit: "),
-        ("infra/library/checks.py", "def at_least(least", "def at_least(minimum"),
+        ("infra/library/engine/checks.py", "def at_least(least", "def at_least(minimum"),
         ("eco2/_cli/commands/chaos.py", '"--rate"', '"--speed"'),
         ("Makefile", "\nchaos:", "\nfaults:"),
     ):

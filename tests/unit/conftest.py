@@ -29,7 +29,7 @@ from pulumi import _types
 from pulumi.runtime.mocks import MockMonitor, MockResourceArgs, Mocks
 from pulumi.runtime.proto import resource_pb2, source_pb2
 
-from infra.library.cluster import Cluster, Operators
+from infra.library.kubernetes.cluster import Cluster, Operators
 
 ROOT = Path(__file__).parents[2]
 CLUSTER_OPERATOR = Path(__file__).parent / "infra" / "data" / "cluster-operator.yaml"

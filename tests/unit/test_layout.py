@@ -22,10 +22,10 @@ def test_queue_names_are_defined_only_in_topology(folder: str) -> None:
     assert not typed, "queue names are hard-coded; import them from app.topology"
 
 
-@pytest.mark.parametrize("folder", ["infra", "policies", "app/gateway", "app/_topology"])
+@pytest.mark.parametrize("folder", ["infra", "policies", "app/gateway", "app/topology_model"])
 def test_public_packages_use_relative_imports(folder: str) -> None:
     """Once installed, these modules are under ``eco2``, and ``infra`` or ``app`` may be a user's own package."""
-    modules = [path for path in source_files(f"{folder}/**/*.py") if path.name not in ("__main__.py", "_app.py")]
+    modules = [path for path in source_files(f"{folder}/**/*.py") if path.name not in ("__main__.py", "application.py")]
     assert not [path for path in modules if re.search(r"(?m)^ *(from|import) (app|infra|policies)\b", path.read_text())]
 
 

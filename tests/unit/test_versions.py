@@ -6,9 +6,9 @@ import tomllib
 import pytest
 import yaml
 
-from app.api._version import VERSION
-from infra.library._versions import OLDEST_PULUMI, RECOMMENDED_PULUMI, format_version
-from infra.library.rabbitmq._versions import NEWEST_IMAGE
+from app.api.version import VERSION
+from infra.library.engine.versions import OLDEST_PULUMI, RECOMMENDED_PULUMI, format_version
+from infra.library.rabbitmq.versions import NEWEST_IMAGE
 from lab.builder import debian
 from lab.builder.images import POSTGRES_PROGRAMS, RABBITMQ, SEAWEEDFS, TRAEFIK_PACKAGE
 from lab.builder.tools import required_version

@@ -7,7 +7,7 @@ local CHANNEL = 'task-changes'
 -- Beyond this length the oldest waiting webhooks are dropped, so that they cannot use up the memory for scans.
 local WEBHOOKS_MAX = 10000
 
--- An unfinished scan's record outlives its ttl by this time, in which the API fails the scan (app/api/_resumer.py).
+-- An unfinished scan's record outlives its ttl by this time, in which the API fails the scan (app/api/resumer.py).
 local GRACE_SECONDS = 600
 
 -- A scan's photo, image URL and question are deleted this long after it was accepted, whatever its ttl. The page promises

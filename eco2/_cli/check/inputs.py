@@ -19,7 +19,7 @@ from eco2._routing.causes import Cause
 from eco2._routing.files import InputError, Position
 from eco2._routing.objects import Declared, Problem, format_names
 from eco2._routing.series import Series
-from policies._topology.specs import REFERENCE
+from policies.topology.specs import REFERENCE
 
 _UNLISTED = "the file is unused. The kustomization in its folder does not list it"
 _BROKER_FOLDER = re.compile(r"^conf\.d|def|rabbit")

@@ -20,8 +20,8 @@ from eco2._cli.check.signs import list_mappings
 from eco2._routing.files import InputError, Position
 from eco2._routing.json_file import Entry
 from eco2._routing.objects import Problem
-from policies._topology.specs import DEFAULTS
 from policies.resources import as_mapping, as_sequence, get_value_at_path
+from policies.topology.specs import DEFAULTS
 
 FILE_NAMES = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 _DEEPEST = 20

@@ -20,10 +20,10 @@ from eco2._routing.series import NEWEST, Series
 from eco2._routing.settings import find_intended
 from eco2._routing.typos import confirm_typos
 from eco2._routing.vhost import VhostModel
-from policies._topology.checks import find_problems
-from policies._topology.specs import DEFAULTS, REFERENCE
-from policies._topology.vhosts import DeclaredVhost, read_topologies
 from policies.resources import Properties, Resource, Stack, get_value_at_path
+from policies.topology.checks import find_problems
+from policies.topology.specs import DEFAULTS, REFERENCE
+from policies.topology.vhosts import DeclaredVhost, read_topologies
 
 _GROUP = "rabbitmq.com"
 _ROUTING_KINDS = ("Exchange", "Queue", "Binding", "Policy", "OperatorPolicy")

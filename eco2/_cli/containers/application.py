@@ -130,7 +130,7 @@ def _wait_until_ready(compose: Compose, watch: FailureWatcher) -> None:
 
 def list_health_pages(profiles: Collection[str], *, has_builtin_model: bool) -> list[str]:
     """Returns the readiness URLs of the services that Compose starts. Those that serve metrics have one."""
-    from infra._app import topology  # At the top, it would slow the start of every command.
+    from infra.application import topology  # At the top, it would slow the start of every command.
 
     services = [service for service in topology.ALL_SERVICES if service.measured]
     is_started = {

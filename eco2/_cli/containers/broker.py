@@ -8,7 +8,7 @@ from eco2._base.errors import CliError
 from eco2._cli.containers import env_file, project, variables
 from eco2._cli.containers.compose import Compose
 from eco2._routing.versions import parse_version
-from infra.library.rabbitmq._versions import NEWEST_IMAGE, NEWEST_SERIES, find_upgrade_problem
+from infra.library.rabbitmq.versions import NEWEST_IMAGE, NEWEST_SERIES, find_upgrade_problem
 
 _IMAGE = "RABBITMQ_IMAGE"
 _CHOSEN_IMAGE = "ECO2_CHOSEN_RABBITMQ_IMAGE"

@@ -19,11 +19,11 @@ from eco2._cli.containers import variables
 from eco2._cli.containers.application import launch_application, prepare_project
 from eco2._cli.containers.compose import Compose
 from eco2._cli.containers.watch import exits_soon, run_in_background
-from infra._app import topology
+from infra.application import topology
 from lab.builder.python_environments import LOCKED_INSTALL
 
 APPLIED_AT_START = (
-    "app/_topology",
+    "app/topology_model",
     "app/builtin_model",
     "app/db/migrations",
     "app/definitions.py",

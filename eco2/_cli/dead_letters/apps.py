@@ -19,7 +19,7 @@ from eco2._cli.dead_letters.options import (
 )
 from eco2._cli.workloads import CONSUMES
 from eco2._engine.kubectl import ClusterClient, Object, labels_of, name_of, namespace_of
-from infra.library.celery._checks import LAUNCHER_FOLDER
+from infra.library.celery.checks import LAUNCHER_FOLDER
 
 _ECO2 = "eco2"
 _ECO2_WORKER = ("scan", "reward-worker")

@@ -11,7 +11,7 @@ from typing import Any
 from eco2._base.console import replace_control_characters
 from eco2._cli.dead_letters.properties import Properties
 from eco2._cli.dead_letters.shared import printing, selecting
-from infra.library.rabbitmq._queue_defaults import retry_queue
+from infra.library.rabbitmq.queue_defaults import retry_queue
 
 _ROW = "{:<16}  {:<36}  {:<14}  {:<20}  {}"
 HEADING = _ROW.format("QUEUE", "MESSAGE ID", "REASON", "DIED AT", "ROUTING KEY")

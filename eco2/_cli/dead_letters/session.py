@@ -17,7 +17,7 @@ from eco2._base.errors import CliError
 from eco2._cli.dead_letters.letter import Letter
 from eco2._cli.dead_letters.properties import Properties
 from eco2._cli.dead_letters.shared import reading
-from infra.library.rabbitmq._dead_letters import dead_letter_queue
+from infra.library.rabbitmq.dead_letters import dead_letter_queue
 
 _SECONDS = 60
 _CONTENT_HEADER_FRAME = 2

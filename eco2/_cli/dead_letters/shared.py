@@ -3,12 +3,10 @@
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from app.deadletters import _printing as printing
-    from app.deadletters import _reading as reading
-    from app.deadletters import _selection as selecting
+    from app.deadletters import printing, reading
+    from app.deadletters import selection as selecting
 else:
-    from eco2.app.deadletters import _printing as printing
-    from eco2.app.deadletters import _reading as reading
-    from eco2.app.deadletters import _selection as selecting
+    from eco2.app.deadletters import printing, reading
+    from eco2.app.deadletters import selection as selecting
 
 __all__ = ["printing", "reading", "selecting"]

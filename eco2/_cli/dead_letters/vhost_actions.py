@@ -18,8 +18,8 @@ from eco2._cli.dead_letters.session import Session
 from eco2._cli.dead_letters.shared import selecting
 from eco2._cli.dead_letters.vhosts import DeployedVhost
 from eco2._engine.kubectl import ClusterClient, Object
-from infra.library.rabbitmq._dead_letters import dead_letter_queue
-from infra.library.rabbitmq._queue_defaults import inbound_exchange
+from infra.library.rabbitmq.dead_letters import dead_letter_queue
+from infra.library.rabbitmq.queue_defaults import inbound_exchange
 
 _DEFAULT_LIMITS = {"list": 100, "show": 1}
 _BATCH = 50

@@ -11,9 +11,9 @@ from eco2._cli.broker_pod import BrokerPod, find_referenced_broker
 from eco2._cli.dead_letters.session import Session, open_session
 from eco2._cli.port_forward import forward_pod_port
 from eco2._engine.kubectl import Object
-from infra.library.rabbitmq._dead_letters import dead_letter_queue
-from infra.library.rabbitmq._queue_defaults import inbound_exchange
 from infra.library.rabbitmq.cluster import AMQP_PORT, AMQPS_PORT
+from infra.library.rabbitmq.dead_letters import dead_letter_queue
+from infra.library.rabbitmq.queue_defaults import inbound_exchange
 
 
 @dataclass(frozen=True)

@@ -21,8 +21,8 @@ from eco2._engine.kubectl import (
     namespace_of,
     namespaced_name,
 )
-from infra.library._job import SKIP
-from infra.library.celery._pods import WEB_ADDRESS
+from infra.library.celery.pods import WEB_ADDRESS
+from infra.library.kubernetes.job import SKIP
 
 _ANSWER_SECONDS = 20
 _ADDRESS_SECONDS = 180

@@ -22,7 +22,7 @@ from eco2._cli.findings import Finding, failed_finding, ok_finding, quote_messag
 from eco2._cli.stack import CELERY_APP, Stack
 from eco2._cli.workloads import CONSUMES
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object, is_ready, name_of, namespace_of, namespaced_name
-from infra.library.kubernetes._shared import SHARED
+from infra.library.kubernetes.shared import SHARED
 
 _DEAD, _ARCHIVED = "dlq.", "archive."
 """Name prefixes of the queues that have no permanent consumer."""

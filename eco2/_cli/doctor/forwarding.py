@@ -1,6 +1,6 @@
 """Finds the quorum queues that have missed the dead-letter route of their policy.
 
-infra/library/rabbitmq/_route_refresh.py explains the race. Its timer heals it, but not every broker has that timer.
+infra/library/rabbitmq/route_refresh.py explains the race. Its timer heals it, but not every broker has that timer.
 """
 
 import shlex

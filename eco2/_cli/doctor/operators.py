@@ -6,7 +6,7 @@ from eco2._cli.doctor.snapshot import ClusterSnapshot, join_names
 from eco2._cli.findings import Finding, failed_finding, warning_finding
 from eco2._cli.preflight.operators import find_cloudnative_pg_version, find_deployment
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object, namespaced_name
-from infra.library.postgres._versions import describe_failover_risk
+from infra.library.postgres.versions import describe_failover_risk
 
 _OPERATORS = {
     "RabbitmqCluster": ("rabbitmq-cluster-operator", "Changes to the brokers have no effect"),

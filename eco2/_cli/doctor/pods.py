@@ -19,8 +19,8 @@ from eco2._cli.findings import Finding, failed_finding, quote_message, warning_f
 from eco2._cli.stack import Stack
 from eco2._cli.workloads import find_owning_workload
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object, is_ready, labels_of, name_of, namespace_of
-from infra.library.kubernetes._pod_failures import Cause, Problem, container_statuses, diagnose_pod, last_termination
-from infra.library.kubernetes._rollout_status import format_delete_command, is_starting_up, list_blocking_pods
+from infra.library.kubernetes.pod_failures import Cause, Problem, container_statuses, diagnose_pod, last_termination
+from infra.library.kubernetes.rollout_status import format_delete_command, is_starting_up, list_blocking_pods
 
 _NOT_PREPARED = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox")
 _MISSING = re.compile(r'(?P<kind>secret|configmap) "(?P<name>[^"]+)" not found')

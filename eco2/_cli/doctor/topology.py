@@ -16,7 +16,7 @@ from eco2._cli.preflight.operators import find_deployment
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterError, Object, is_ready, name_of, namespace_of, namespaced_name
 from eco2._routing.files import InputError
-from infra.library.kubernetes._broker_refusals import explain_refusal
+from infra.library.kubernetes.broker_refusals import explain_refusal
 
 OPERATOR = "messaging-topology-operator"
 _MAX_REASONS = 5

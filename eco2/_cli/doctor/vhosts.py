@@ -7,7 +7,7 @@ from eco2._cli.doctor.snapshot import join_names
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import Object, namespaced_name
-from infra.library.rabbitmq._dead_letters import dead_letter_queue
+from infra.library.rabbitmq.dead_letters import dead_letter_queue
 
 _PARENT_TYPE = "eco2:rabbitmq:Vhost$"
 

@@ -3,7 +3,7 @@
 from eco2._cli.stack import Stack
 from eco2._engine.history import read_entries
 from eco2._project.stack_file import read_stack_file
-from infra.library.replaced_images import find_changed_images, find_newer_images, list_own_image_keys
+from infra.library.engine.replaced_images import find_changed_images, find_newer_images, list_own_image_keys
 
 
 def find_images_released_elsewhere(stack: Stack) -> dict[str, str]:

@@ -6,7 +6,7 @@ from eco2._cli import program
 from eco2._cli.findings import Finding, ok_finding, warning_finding
 from eco2._cli.stack import Stack
 from infra.config.exposure import SERVICE_RESOURCE, check_load_balancer_is_kept
-from infra.services._api_service import HTTP_PORT, HTTPS_PORT
+from infra.services.api_service import HTTP_PORT, HTTPS_PORT
 from infra.services.outputs import format_port_forward
 
 SERVICE_TYPE = "eco2:apiServiceType"
@@ -21,7 +21,7 @@ def is_private(stack: Stack) -> bool:
 
 def has_internal_load_balancer(stack: Stack) -> bool:
     """Raises ``SettingsError`` if the stack's settings are invalid."""
-    return program.load_settings(stack)._has_internal_load_balancer
+    return program.load_settings(stack).has_internal_load_balancer
 
 
 def port_forward_command(stack: Stack) -> str:

@@ -15,15 +15,15 @@ from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, Object, is_true, labels_of, name_of, namespace_of
 from eco2._project.program_code import required_autoscalers
 from eco2._project.stack_file import CLUSTER, POSTGRES, PROMETHEUS, TOPOLOGY
-from infra.library.kubernetes._ownership import OWNER, get_annotation
-from infra.library.kubernetes._releases import full_image_version
-from infra.library.kubernetes._shared import SHARED
 from infra.library.kubernetes.labels import PART_OF
+from infra.library.kubernetes.ownership import OWNER, get_annotation
+from infra.library.kubernetes.releases import full_image_version
+from infra.library.kubernetes.shared import SHARED
 from infra.library.monitoring.targets import OPERATOR
-from infra.library.postgres._flows import OPERATOR_NAMESPACE
-from infra.library.rabbitmq._operators import needs_passwords
+from infra.library.postgres.flows import OPERATOR_NAMESPACE
 from infra.library.rabbitmq.cluster import MANAGEMENT_PORT
 from infra.library.rabbitmq.flows import TOPOLOGY_OPERATOR
+from infra.library.rabbitmq.operators import needs_passwords
 from infra.services import namespaces
 
 _BROKERS = "rabbitmqclusters.rabbitmq.com"

@@ -13,7 +13,7 @@ from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError, MissingContext
 from eco2._project import requirements
 from eco2._project.stack_file import read_stack_file
-from infra.library._versions import OLDEST_PULUMI, RECOMMENDED_PULUMI, describe_old_pulumi, format_version
+from infra.library.engine.versions import OLDEST_PULUMI, RECOMMENDED_PULUMI, describe_old_pulumi, format_version
 
 CONTEXT = "context"
 

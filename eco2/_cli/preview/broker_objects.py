@@ -4,7 +4,7 @@ from collections.abc import Iterable
 
 from eco2._cli.preview.differences import get_value_at_path
 from eco2._engine.events import Step, is_default_provider
-from infra.library.rabbitmq._identity import TYPES, identify, list_needed
+from infra.library.rabbitmq.identity import TYPES, identify, list_needed
 
 
 def find_needed_removals(stack: Iterable[Step]) -> dict[str, str]:

@@ -5,7 +5,7 @@ from fnmatch import fnmatchcase
 from eco2._cli.preview.differences import Difference, get_value_at_path, is_asset
 from eco2._cli.preview.names import Names
 from eco2._engine.events import Step
-from infra.library._data import holds_data
+from infra.library.engine.data_resources import holds_data
 
 _STATELESS = {
     "admissionregistration.k8s.io": "*",

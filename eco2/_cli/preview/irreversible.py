@@ -12,7 +12,7 @@ from eco2._cli.preview import pods
 from eco2._cli.preview.differences import format_value, get_value_at_path, is_unknown
 from eco2._cli.preview.report import Report, Section
 from eco2._engine.events import Json, Step
-from infra.library._volumes import CLAIM_SPECS, REQUESTED
+from infra.library.kubernetes.volumes import CLAIM_SPECS, REQUESTED
 from policies.quantities import parse_quantity
 
 _ANNOTATION = f'metadata.annotations["{REQUESTED}"]'

@@ -29,7 +29,7 @@ from eco2._cli.preview.injected.eco2_offline.protocol import MANIFESTS, PLACEHOL
 from eco2._cli.preview.report import NEW_IMAGE, Report, Section
 from eco2._engine.events import Events, Step, is_default_provider
 from eco2._engine.markers import SECRET, UNKNOWN
-from infra.library._data import holds_data
+from infra.library.engine.data_resources import holds_data
 
 _JOB = "batch/Job"
 _DEFINITION = "apiextensions.k8s.io/CustomResourceDefinition"

@@ -8,20 +8,12 @@ from eco2._engine.events import Events, Json, Step
 from eco2._routing.findings import group_problems
 from eco2._routing.losses import list_discards
 from eco2._routing.objects import Problem
-from policies._topology import checks
-from policies._topology.provider import PACKAGE
-from policies._topology.specs import (
-    DEFAULTS,
-    DURABLE_BY_WEBHOOK,
-    REFERENCE,
-    get_field,
-    is_hidden,
-    locate,
-    omits_durable,
-)
-from policies._topology.vhosts import read_topologies
 from policies.decoding import unwrap_properties
 from policies.resources import Properties, Resource, Stack
+from policies.topology import checks
+from policies.topology.provider import PACKAGE
+from policies.topology.specs import DEFAULTS, DURABLE_BY_WEBHOOK, REFERENCE, get_field, is_hidden, locate, omits_durable
+from policies.topology.vhosts import read_topologies
 
 _MUTABLE = ("pattern", "priority", "definition", "applyTo", "defaultQueueType")
 """The operator can update these. It cannot update any other field that the routing model reads."""

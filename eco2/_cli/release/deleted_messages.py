@@ -12,7 +12,7 @@ from eco2._cli.stack import Stack
 from eco2._engine.events import Events, format_urn
 from eco2._engine.markers import SPECIAL
 from eco2._engine.state import Resource, metadata_of
-from infra.library.rabbitmq._identity import identify
+from infra.library.rabbitmq.identity import identify
 
 _HOLDER = re.compile(r"kubernetes:rabbitmq\.com/\w+:(Queue|Vhost|RabbitmqCluster)")
 

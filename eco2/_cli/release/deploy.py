@@ -20,7 +20,7 @@ from eco2._engine.kubectl import ClusterError
 from eco2._engine.pulumi import show_on_terminal
 from eco2._engine.update import UpdateFailed, WatchedUpdate
 from eco2._project import policy_packs
-from infra.library._rollback import ROLLED_BACK_AT, ROLLED_BACK_TO
+from infra.library.engine.rollback import ROLLED_BACK_AT, ROLLED_BACK_TO
 
 
 def deploy(

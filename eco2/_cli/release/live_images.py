@@ -10,7 +10,7 @@ from eco2._cli.stack import Stack
 from eco2._engine.history import Update
 from eco2._engine.kubectl import ClusterClient, Object, name_of, namespace_of
 from eco2._engine.state import DEPLOYMENT, JOB, Resource, container_images, kubectl_type
-from infra.library.kubernetes._pod_failures import list_owned
+from infra.library.kubernetes.pod_failures import list_owned
 
 _FIELD_MANAGER = "pulumi-kubernetes"
 """Pulumi's provider takes over the fields of this manager, so its next update has no conflict."""

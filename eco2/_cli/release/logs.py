@@ -25,8 +25,8 @@ from eco2._engine.kubectl import (
     namespace_of,
     namespaced_name,
 )
-from infra.library.kubernetes._pod_failures import container_statuses
 from infra.library.kubernetes.labels import PART_OF
+from infra.library.kubernetes.pod_failures import container_statuses
 
 _POLL_SECONDS = 3
 _PARALLEL_READS = 8

@@ -19,8 +19,8 @@ from eco2._cli.target import format_command
 from eco2._cli.workloads import CONSUMES
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object, is_ready, name_of, namespace_of, namespaced_name
 from eco2._engine.watcher import read_scale_ups
-from infra.library.celery._network import one_off_name
-from infra.library.kubernetes import _pod_failures as failures
+from infra.library.celery.network import one_off_name
+from infra.library.kubernetes import pod_failures as failures
 
 _INTERRUPTED = 130
 _KILLED = 137

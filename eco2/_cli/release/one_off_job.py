@@ -8,9 +8,9 @@ import copy
 
 from eco2._cli.release.processes import app_of
 from eco2._engine.kubectl import Object, namespace_of
-from infra.library._job import NO_SIDECAR
-from infra.library.celery._checks import LAUNCHER_FOLDER
-from infra.library.celery._network import one_off_name
+from infra.library.celery.checks import LAUNCHER_FOLDER
+from infra.library.celery.network import one_off_name
+from infra.library.kubernetes.job import NO_SIDECAR
 
 CONTAINER = "exec"
 START_SECONDS = 600

@@ -24,7 +24,7 @@ from eco2._engine.state import JOB, metadata_of
 from eco2._engine.stuck_pods import StuckPods
 from eco2._engine.update import UpdateFailed
 from eco2._engine.watcher import Workload
-from infra.library._rollback import ROLLED_BACK_AT, ROLLED_BACK_TO
+from infra.library.engine.rollback import ROLLED_BACK_AT, ROLLED_BACK_TO
 
 
 def roll_back(stack: Stack, *, yes: bool) -> None:

@@ -10,8 +10,8 @@ from eco2._engine.state import DEPLOYMENT, Resource, State, container_images, me
 from eco2._engine.stuck_pods import StuckPods
 from eco2._engine.update import UpdateFailed
 from eco2._engine.watcher import PodWatcher, Workload
-from infra.library.kubernetes._pod_failures import POLL_SECONDS
-from infra.library.kubernetes._rollout_status import is_rolled_out
+from infra.library.kubernetes.pod_failures import POLL_SECONDS
+from infra.library.kubernetes.rollout_status import is_rolled_out
 
 _TIMEOUT_SECONDS = 600
 """The default of Pulumi's Kubernetes provider."""

@@ -18,7 +18,7 @@ from eco2._cli.stack_settings import write_stack_settings
 from eco2._cli.target import open_stack
 from eco2._engine.pulumi import Pulumi
 from eco2._engine.recovery import recover, with_adoption
-from infra.library._rollback import REPLACED_IMAGES
+from infra.library.engine.rollback import REPLACED_IMAGES
 
 
 def open_for_release(checkout: Checkout, name: str) -> Stack:

@@ -29,7 +29,7 @@ from eco2._project.stack_file import (
 from infra.config.checks import check_api_key
 from infra.config.settings import config_keys
 from infra.config.unread_settings import suggest_setting
-from infra.library.checks import check_image
+from infra.library.engine.checks import check_image
 from infra.library.kubernetes.flows import SERVICE_HOST
 
 _SECRETS = (*PASSWORDS, MODEL_KEY, *BACKUP_SECRETS, *RECEIVERS.values(), WEBHOOK_SECRET, "secretKey", "token")

@@ -8,10 +8,10 @@ from eco2._cli.preflight.operators import DEFINITIONS
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient
 from eco2._project.stack_file import TOPOLOGY
-from infra.library.kubernetes._default_manifests import DEFAULT_MANIFESTS
-from infra.library.kubernetes._ownership import get_annotation
-from infra.library.kubernetes._releases import full_image_version
-from infra.library.kubernetes._shared import SHARED
+from infra.library.kubernetes.default_manifests import DEFAULT_MANIFESTS
+from infra.library.kubernetes.ownership import get_annotation
+from infra.library.kubernetes.releases import full_image_version
+from infra.library.kubernetes.shared import SHARED
 
 NEWEST_TOPOLOGY_OPERATOR = "1.20.1"
 """It cannot be the default: programs that call ``topology_operator_args`` do not pass its version to their users."""

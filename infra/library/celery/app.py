@@ -7,35 +7,44 @@ from dataclasses import dataclass
 import pulumi
 from pulumi_kubernetes.core import v1 as core
 
-from .. import _volumes
-from .._changes import with_fixed_location
-from .._children import when_ready
-from .._data import GENERATED_SECRET
-from .._inputs import InputList, InputMap, accepts_inputs, derive, is_plain, merge_maps, validated
-from .._job import Job, find_rolled_back_image
-from .._renames import choose_object_name
-from .._stores import Store, Variable
-from .._value_checks import check_labels
-from ..checks import SettingsError, check_name
-from ..kubernetes._passwords import persistent_password
-from ..kubernetes._providers import on_cluster_of
+from ..engine.checks import SettingsError, check_name
+from ..engine.data_resources import GENERATED_SECRET
+from ..engine.inputs import InputList, InputMap, accepts_inputs, derive, is_plain, merge_maps, validated
+from ..engine.renames import choose_object_name
+from ..engine.value_checks import check_labels
+from ..kubernetes import volumes as volume_checks
 from ..kubernetes.autoscaling import COUNTER_TAGS, Scaled, by_cpu, by_queue_length, queue_trigger
+from ..kubernetes.changes import with_fixed_location
+from ..kubernetes.children import when_ready
 from ..kubernetes.credentials import fingerprint, secret
 from ..kubernetes.flows import Namespace, Pods
+from ..kubernetes.job import Job, find_rolled_back_image
 from ..kubernetes.labels import metadata_of, selector
 from ..kubernetes.namespaces import Namespaces, NamespacesArgs
+from ..kubernetes.passwords import persistent_password
+from ..kubernetes.providers import on_cluster_of
 from ..kubernetes.workload import Workload
 from ..monitoring.celery import watch_app
 from ..rabbitmq.component import RabbitMQ
 from ..rabbitmq.definitions import Rights, any_of
 from ..rabbitmq.topology import Topology, TopologyArgs
 from ..rabbitmq.users import User, UserArgs
+from ..stores.connections import Store, Variable
 from ..stores.store import volume_claim
-from . import _checks, _pods, _processes, _results, _routes, _vhost
-from ._hook import launcher_mount
-from ._network import AppNetwork, redis_pods
-from ._plan import MAX_PART_LENGTH, AppPlan
+from . import checks, pods, processes, routes
 from .arguments import Beat, Egress, Migration, Pod, RedisResults, ResultsFromSecret, Scale, SharedVolume, Worker
+from .hook import launcher_mount
+from .network import AppNetwork, redis_pods
+from .plan import MAX_PART_LENGTH, AppPlan
+from .results import ResultBackend, declare_redis_backend
+from .vhost import (
+    UNROUTED,
+    build_celery_settings,
+    build_vhost_definitions,
+    dead_letter_queue,
+    publisher_permissions,
+    worker_permissions,
+)
 from .web import Flower, Web
 
 _TYPE = "eco2:celery:CeleryApp"
@@ -195,7 +204,7 @@ class CeleryApp(pulumi.ComponentResource):
             shared=shared,
             dead_letter_policy=dead_letter_policy or {},
         )
-        _checks.check_image_version(resource_name, image)
+        checks.check_image_version(resource_name, image)
         servers = [*([] if broker._is_on_any_cluster else [broker]), *plan.stores]
         opts = on_cluster_of(servers, resource_name, opts)
         super().__init__(
@@ -234,7 +243,7 @@ class CeleryApp(pulumi.ComponentResource):
             broker=broker.reference,
             vhost=self.vhost,
             queues=self.queues,
-            dead_letters=[_vhost.dead_letter_queue(queue) for queue in (*self.queues, _vhost.UNROUTED)],
+            dead_letters=[dead_letter_queue(queue) for queue in (*self.queues, UNROUTED)],
             redis=redis_pods(plan),
             backlog=plan.alert_backlog,
             flower=selector(name, plan.flower_name) if flower else None,
@@ -275,14 +284,14 @@ class CeleryApp(pulumi.ComponentResource):
         full_name = f"{self.name}-publisher-{name}"
         client = Pods(namespace, full_name, tuple(labels.items())) if labels else Namespace(namespace)
         policies = self._network.allow_publisher(full_name, client)
-        user, values = self._declare_user(_vhost.publisher_permissions(full_name, self.namespace, control=control))
+        user, values = self._declare_user(publisher_permissions(full_name, self.namespace, control=control))
         # The first workers declare the queues for delayed tasks.
         after = pulumi.ResourceOptions.merge(self._child_options(user, *policies, *self._running), opts)
         credentials = secret(full_name, metadata_of(full_name, namespace, self.name, full_name), values, after)
         hooked = launcher_mount(full_name)
         return Publisher(
             secret_name=full_name,
-            fingerprint=fingerprint(*values.values(), *_processes.launcher_files().values()),
+            fingerprint=fingerprint(*values.values(), *processes.launcher_files().values()),
             needs=[credentials, self._declare_launcher(full_name, namespace, after)],
             env=hooked.env,
             volumes=[hooked.volume],
@@ -303,7 +312,7 @@ class CeleryApp(pulumi.ComponentResource):
         if name in self._publishers:
             raise SettingsError(f"The app {self.name} has a publisher {name!r} already.")
         self._publishers.add(name)
-        _checks.check_distinct_object_names(self._publishers)
+        checks.check_distinct_object_names(self._publishers)
 
     # The broker and the results.
 
@@ -312,20 +321,16 @@ class CeleryApp(pulumi.ComponentResource):
             namespace=self.namespace,
             cluster=self._plan.broker.reference,
             protect=self._plan.cluster.protect_data,
-            definitions=_vhost.build_vhost_definitions(
-                self.vhost, self._plan.workers.values(), self._plan.dead_letter_policy
-            ),
+            definitions=build_vhost_definitions(self.vhost, self._plan.workers.values(), self._plan.dead_letter_policy),
         )
         return Topology(self.name, args, self._child_options(self._plan.broker, *self.namespaces))
 
-    def _store_results(self) -> _results.ResultBackend:
+    def _store_results(self) -> ResultBackend:
         plan = self._plan
         if not isinstance(plan.results, RedisResults):
-            return _results.ResultBackend()
+            return ResultBackend()
         password = self._declare_password(plan.redis_name, protect=plan.cluster.protect_data)
-        return _results.declare_redis_backend(
-            plan, plan.results, password, self._child_options(*self._network.policies)
-        )
+        return declare_redis_backend(plan, plan.results, password, self._child_options(*self._network.policies))
 
     def _declare_user(self, rights: Rights, tags: Sequence[str] = ()) -> tuple[User, dict[str, pulumi.Input[str]]]:
         """Creates a RabbitMQ user. Returns it with the environment variables that make Celery log in as that user."""
@@ -335,7 +340,7 @@ class CeleryApp(pulumi.ComponentResource):
         user = User(rights.name, args, self._child_options(self._topology))
         scheme = derive(lambda pem: "amqps" if pem else "amqp", broker.ca_certificate)
         parts = (scheme, user.username, password, broker.host, broker.port, self.vhost)
-        settings = derive(_vhost.build_celery_settings, self.queues, broker.ca_certificate)
+        settings = derive(build_celery_settings, self.queues, broker.ca_certificate)
         return user, {
             "CELERY_BROKER_URL": derive("{}://{}:{}@{}:{}/{}".format, *parts),
             "ECO2_CELERY_SETTINGS": derive(
@@ -352,7 +357,7 @@ class CeleryApp(pulumi.ComponentResource):
 
     # The pods.
 
-    def _common_secrets(self) -> _pods.Variables:
+    def _common_secrets(self) -> pods.Variables:
         """Returns the secret variables that every process gets."""
         plan = self._plan
         values = {}
@@ -372,7 +377,7 @@ class CeleryApp(pulumi.ComponentResource):
         self, name: str, namespace: pulumi.Input[str], opts: pulumi.ResourceOptions
     ) -> core.ConfigMap:
         metadata = metadata_of(name, namespace, self.name, name)
-        return core.ConfigMap(name, metadata=metadata, data=_processes.launcher_files(), opts=opts)
+        return core.ConfigMap(name, metadata=metadata, data=processes.launcher_files(), opts=opts)
 
     def _declare_shared(self) -> list[pulumi.Resource]:
         plan = self._plan
@@ -391,10 +396,10 @@ class CeleryApp(pulumi.ComponentResource):
         spec.storage_class_name = storage_class or None
         spec.access_modes = [access]
         # Many StorageClasses provision a volume only after its pod has been scheduled.
-        annotations = _volumes.request_annotation(size, storage_class, access) | {"pulumi.com/skipAwait": "true"}
+        annotations = volume_checks.request_annotation(size, storage_class, access) | {"pulumi.com/skipAwait": "true"}
         metadata = self._plan.build_metadata(name, annotations)
-        opts = _volumes.options_with_volume_checks(
-            _volumes.CLAIM, self._child_options(*self.namespaces), protect=cluster.protect_data
+        opts = volume_checks.options_with_volume_checks(
+            volume_checks.CLAIM, self._child_options(*self.namespaces), protect=cluster.protect_data
         )
         return core.PersistentVolumeClaim(name, opts, metadata=metadata, spec=spec)
 
@@ -413,20 +418,20 @@ class CeleryApp(pulumi.ComponentResource):
 
     def _declare_migration(self, migration: Migration) -> Job:
         name = self._plan.migration_name
-        secrets, needed = self._declare_credentials(_vhost.publisher_permissions(name, self.namespace))
+        secrets, needed = self._declare_credentials(publisher_permissions(name, self.namespace))
         # Without a PostgreSQL component, a new vhost shows that the stack was destroyed.
         databases = [database for store in self._plan.stores for database in store._databases]
         skipped = find_rolled_back_image(databases or [self._topology.vhost])
         return Job(
-            name, _pods.build_migration_args(self._plan, migration, secrets, skipped), self._child_options(*needed)
+            name, pods.build_migration_args(self._plan, migration, secrets, skipped), self._child_options(*needed)
         )
 
     def _run_workers(self, name: str, worker: Worker) -> Workload:
         secrets, needed = self._declare_credentials(
-            _vhost.worker_permissions(name, self.namespace, worker.queues, self.queues)
+            worker_permissions(name, self.namespace, worker.queues, self.queues)
         )
         workload = Workload(
-            name, _pods.build_worker_args(self._plan, name, worker, secrets), self._child_options(*needed)
+            name, pods.build_worker_args(self._plan, name, worker, secrets), self._child_options(*needed)
         )
         if isinstance(worker.replicas, Scale):
             self._declare_autoscaler(name, worker, worker.replicas, workload)
@@ -453,38 +458,38 @@ class CeleryApp(pulumi.ComponentResource):
     def _run_beat(self, beat: Beat) -> None:
         name = self._plan.beat_name
         # Beat may send events, because the app may have set task_send_sent_event.
-        secrets, needed = self._declare_credentials(_vhost.publisher_permissions(name, self.namespace, control=True))
+        secrets, needed = self._declare_credentials(publisher_permissions(name, self.namespace, control=True))
         if beat.storage is not None:
             needed.append(self._declare_claim(name, beat.storage))
-        Workload(name, _pods.build_beat_args(self._plan, beat, secrets), self._child_options(*needed, *self._running))
+        Workload(name, pods.build_beat_args(self._plan, beat, secrets), self._child_options(*needed, *self._running))
 
     def _run_web(self, web: Web) -> None:
         name = self._plan.web_name
         # Many apps inspect their workers, or revoke tasks, from a page.
-        secrets, needed = self._declare_credentials(_vhost.publisher_permissions(name, self.namespace, control=True))
+        secrets, needed = self._declare_credentials(publisher_permissions(name, self.namespace, control=True))
         workload = Workload(
-            name, _pods.build_web_args(self._plan, web, secrets), self._child_options(*needed, *self._running)
+            name, pods.build_web_args(self._plan, web, secrets), self._child_options(*needed, *self._running)
         )
         if isinstance(web.replicas, Scale):
             by_cpu(self._scale_target(name, web.replicas), _WEB_CPU_PERCENT, self._child_options(workload))
-        _routes.declare_route(self._plan, name, web, self._child_options(workload))
+        routes.declare_route(self._plan, name, web, self._child_options(workload))
         internal = derive("http://{}.{}.svc".format, name, self.namespace)
         self.url = when_ready(workload, derive("https://{}".format, web.host) if web.host else internal)
         self.service_name = when_ready(workload, name)
 
     def _run_flower(self, flower: Flower) -> None:
         name = self._plan.flower_name
-        login = pulumi.Output.concat(f"{_processes.FLOWER_USER}:", self._declare_password(f"{name}-login"))
-        rights = _vhost.publisher_permissions(name, self.namespace, control=True)
+        login = pulumi.Output.concat(f"{processes.FLOWER_USER}:", self._declare_password(f"{name}-login"))
+        rights = publisher_permissions(name, self.namespace, control=True)
         secrets, needed = self._declare_credentials(rights, COUNTER_TAGS, FLOWER_BASIC_AUTH=login)
         workload = Workload(
-            name, _pods.build_flower_args(self._plan, flower, secrets), self._child_options(*needed, *self._running)
+            name, pods.build_flower_args(self._plan, flower, secrets), self._child_options(*needed, *self._running)
         )
-        _routes.declare_route(self._plan, name, flower, self._child_options(workload))
+        routes.declare_route(self._plan, name, flower, self._child_options(workload))
 
     def _declare_credentials(
         self, rights: Rights, tags: Sequence[str] = (), **extra: pulumi.Input[str]
-    ) -> tuple[_pods.Variables, list[pulumi.Resource]]:
+    ) -> tuple[pods.Variables, list[pulumi.Resource]]:
         """Declares a workload's user and Secret. Returns the Secret's values and the pods' dependencies."""
         user, login = self._declare_user(rights, tags)
         values = merge_maps(self._secrets, login, extra)

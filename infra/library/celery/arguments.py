@@ -10,13 +10,13 @@ from typing import Literal, Self
 import pulumi
 from pulumi_kubernetes.core import v1 as core
 
-from .._inputs import InputList, InputMap, accepts_inputs, derive, is_plain, when_known
-from .._value_checks import check_integer, check_labels, check_strings, check_type, parse_duration
-from ..checks import DNS_LABEL, SettingsError, one_of
+from ..engine.checks import DNS_LABEL, SettingsError, one_of
+from ..engine.inputs import InputList, InputMap, accepts_inputs, derive, is_plain, when_known
+from ..engine.value_checks import check_integer, check_labels, check_strings, check_type, parse_duration
 from ..kubernetes.flows import INTERNET, Addresses, Namespace, Peer, Pods
 from ..kubernetes.resources import Resources, amount
 from ..kubernetes.security import APP_UID
-from . import _checks
+from . import checks
 
 
 @accepts_inputs
@@ -80,8 +80,8 @@ class Pod:
     def __post_init__(self) -> None:
         check_integer("Pod's uid", self.uid, 1)
         check_strings("Pod's pull_secrets", self.pull_secrets)
-        _checks.check_volumes(self.volumes)
-        _checks.check_mount_paths("Pod's writable", self.writable, taken=self.volumes)
+        checks.check_volumes(self.volumes)
+        checks.check_mount_paths("Pod's writable", self.writable, taken=self.volumes)
         if self.service_account and self.service_account_annotations:
             raise SettingsError(
                 "Pod's service_account_annotations cannot be set on an existing service_account: annotate it yourself."
@@ -101,9 +101,9 @@ class Container:
 
     def __post_init__(self) -> None:
         class_name = type(self).__name__
-        _checks.check_cpu(f"{class_name}'s cpu", self.cpu)
-        _checks.check_size(f"{class_name}'s memory", self.memory)
-        _checks.check_environment(f"{class_name}'s env", self.env)
+        checks.check_cpu(f"{class_name}'s cpu", self.cpu)
+        checks.check_size(f"{class_name}'s memory", self.memory)
+        checks.check_environment(f"{class_name}'s env", self.env)
         check_type(f"{class_name}'s pod", self.pod, Pod, None)
 
     def _build_resource_requirements(self, cores: pulumi.Input[int]) -> Resources:
@@ -122,7 +122,7 @@ class _Process(Container):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        _checks.check_options(f"{type(self).__name__}'s options", self.options)
+        checks.check_options(f"{type(self).__name__}'s options", self.options)
 
 
 @accepts_inputs
@@ -155,7 +155,7 @@ class Worker(_Process):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        _checks.check_queue_names("Worker's queues", self.queues)
+        checks.check_queue_names("Worker's queues", self.queues)
         if not isinstance(self.replicas, Scale):
             check_integer("Worker's replicas", self.replicas, 0)
         check_integer("Worker's concurrency", self.concurrency, 1)
@@ -191,7 +191,7 @@ class Beat(_Process):
     def __post_init__(self) -> None:
         super().__post_init__()
         if self.storage is not None:
-            _checks.check_size("Beat's storage", self.storage)
+            checks.check_size("Beat's storage", self.storage)
 
     @property
     def resources(self) -> Resources:
@@ -215,7 +215,7 @@ class Migration(Container):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        _checks.check_command("The migration's command", self.command)
+        checks.check_command("The migration's command", self.command)
         if not self.command:
             raise SettingsError('The migration needs a command, such as ["python", "manage.py", "migrate"].')
         parse_duration("Migration's timeout", self.timeout)
@@ -245,10 +245,10 @@ class SharedVolume:
     """
 
     def __post_init__(self) -> None:
-        _checks.check_mount_paths("SharedVolume's folders", self.folders)
+        checks.check_mount_paths("SharedVolume's folders", self.folders)
         if not self.folders:
             raise SettingsError('SharedVolume needs at least one folder, such as ["/app/media"].')
-        _checks.check_size("SharedVolume's storage", self.storage)
+        checks.check_size("SharedVolume's storage", self.storage)
         if not isinstance(self.read_write_many, bool):
             raise SettingsError("SharedVolume's read_write_many must be True or False.")
 
@@ -276,8 +276,8 @@ class RedisResults:
     def __post_init__(self) -> None:
         if not isinstance(self.high_availability, bool):
             raise SettingsError("RedisResults' high_availability must be True or False.")
-        _checks.check_size("RedisResults' memory", self.memory)
-        _checks.check_size("RedisResults' storage", self.storage)
+        checks.check_size("RedisResults' memory", self.memory)
+        checks.check_size("RedisResults' storage", self.storage)
         if is_plain(self.storage) and is_plain(self.memory) and amount(self.storage) < 2 * amount(self.memory):
             raise SettingsError(
                 f"RedisResults' storage ({self.storage}) must be at least twice its memory ({self.memory}), "

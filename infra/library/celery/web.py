@@ -6,11 +6,11 @@ from dataclasses import KW_ONLY, dataclass, field
 
 import pulumi
 
-from .._inputs import InputMap, accepts_inputs, is_plain
-from .._value_checks import check_integer, check_strings, check_type
-from ..checks import SettingsError, check_name
+from ..engine.checks import SettingsError, check_name
+from ..engine.inputs import InputMap, accepts_inputs, is_plain
+from ..engine.value_checks import check_integer, check_strings, check_type
 from ..kubernetes.resources import Resources
-from . import _checks
+from . import checks
 from .arguments import Container, Scale
 
 _LABEL = r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
@@ -139,10 +139,10 @@ class Web(Server):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        _checks.check_command("Web's command", self.command)
+        checks.check_command("Web's command", self.command)
         check_integer("Web's port", self.port, 1, 65535)
-        _checks.check_static(self.static)
-        if self.static and self.port == _checks.NGINX_PORT:
+        checks.check_static(self.static)
+        if self.static and self.port == checks.NGINX_PORT:
             raise SettingsError(f"Web's port cannot be {self.port} with static, because nginx listens on it.")
         if not isinstance(self.replicas, Scale):
             check_integer("Web's replicas", self.replicas, 0)

@@ -9,7 +9,7 @@ from pulumi_kubernetes.apiextensions import CustomResource
 from pulumi_kubernetes.autoscaling import v2 as autoscaling
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from .._inputs import InputMap
+from ..engine.inputs import InputMap
 from ..rabbitmq.objects import TIMEOUTS, wait_for
 from .labels import metadata_of
 

@@ -11,10 +11,10 @@ from typing import Any
 
 import pulumi
 
-from .._errors import SettingsError, warn_once
-from ._api import ClusterReadError, MissingContextError
-from ._live import LiveCluster
+from ..engine.errors import SettingsError, warn_once
+from .api import ClusterReadError, MissingContextError
 from .context_errors import describe_missing_context, describe_wrong_cluster
+from .live import LiveCluster
 
 Resource = Mapping[str, Any]
 """A resource in the format of `pulumi stack export`."""

@@ -8,7 +8,7 @@ import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs, EnvVarSourceArgs, Secret, SecretKeySelectorArgs
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from .._inputs import InputMap, reshape
+from ..engine.inputs import InputMap, reshape
 
 FINGERPRINT = "eco2.dev/credentials"
 """A pod template annotation that changes with the credentials, so that a Deployment replaces its pods."""

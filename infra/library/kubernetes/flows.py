@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 import pulumi
 
-from .._inputs import InputList
+from ..engine.inputs import InputList
 from .labels import selector
 
 ANYWHERE = "0.0.0.0/0"

@@ -3,7 +3,7 @@
 import pulumi
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from .._inputs import InputMap
+from ..engine.inputs import InputMap
 
 PART_OF = "eco2"
 

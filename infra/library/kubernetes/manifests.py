@@ -10,8 +10,8 @@ from typing import Any
 import pulumi
 import yaml
 
-from .._yaml import SafeLoader
-from ._default_manifests import list_former_urls
+from .default_manifests import list_former_urls
+from .libyaml import SafeLoader
 
 MAX_BYTES = 8 * 1024 * 1024
 """The largest manifest here has 4.6 MB."""

@@ -7,16 +7,16 @@ import pulumi
 from pulumi_kubernetes.core.v1 import Namespace
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from .._changes import get_value_at_path
-from .._children import name_child, name_shared
-from .._errors import log_refusal
-from .._inputs import derive
-from ..checks import SettingsError
+from ..engine.checks import SettingsError
+from ..engine.errors import log_refusal
+from ..engine.inputs import derive
 from ..protection.lifting import allow_unprotecting
-from . import _priority, _shared
-from ._live_checks import with_live_checks
-from ._providers import provider_of
+from . import priority, shared
+from .changes import get_value_at_path
+from .children import name_child, name_shared
 from .labels import input_labels
+from .live_checks import with_live_checks
+from .providers import provider_of
 from .security import NAMESPACE_LABELS
 
 
@@ -59,9 +59,9 @@ class Namespaces(pulumi.ComponentResource):
         self._made = {namespace: self._declare_namespace(name, namespace, args) for namespace in args.names}
         if args.priority_class:
             usual = args.priority_class
-            fallback = usual if isinstance(usual, str) and not args.home else f"{_priority.ECO2}-{name}"
+            fallback = usual if isinstance(usual, str) and not args.home else f"{priority.ECO2}-{name}"
             named = name_child(usual, fallback, pulumi.ResourceOptions(parent=self), is_unique=False)
-            _priority.declare_priority_class(args.priority_class, *named)
+            priority.declare_priority_class(args.priority_class, *named)
         self.register_outputs({"names": list(args.names)})
 
     def _declare_namespace(self, name: str, namespace: pulumi.Input[str], args: NamespacesArgs) -> Namespace:
@@ -71,9 +71,9 @@ class Namespaces(pulumi.ComponentResource):
         ignored = ["metadata.name"] if other else None
         opts = pulumi.ResourceOptions(parent=self, protect=args.protect or None, ignore_changes=ignored)
         opts = pulumi.ResourceOptions.merge(opts, args._extra_options(namespace))
-        if namespace in _shared.NAMESPACES:
-            metadata.annotations = _shared.build_shared_annotations()
-            opts = _shared.retain_on_delete(opts)
+        if namespace in shared.NAMESPACES:
+            metadata.annotations = shared.build_shared_annotations()
+            opts = shared.retain_on_delete(opts)
         if isinstance(namespace, pulumi.Output):
             opts.depends_on = namespace.apply(lambda _: log_refusal(self._check_not_declared(name, namespace)))
         if namespace == args.home or not isinstance(namespace, str):

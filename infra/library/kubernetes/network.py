@@ -16,9 +16,9 @@ from pulumi_kubernetes.networking.v1 import (
     NetworkPolicySpecArgs,
 )
 
-from .._children import Named, name_child, name_shared
-from .._inputs import InputList, derive, reshape
-from . import _shared, exceptions
+from ..engine.inputs import InputList, derive, reshape
+from . import exceptions, shared
+from .children import Named, name_child, name_shared
 from .flows import EVERY_NAMESPACE, KUBE_DNS, NAMESPACE_NAME, Addresses, DnsServers, Flow, Namespace, Peer, Pods
 from .labels import input_labels
 
@@ -45,7 +45,7 @@ class NetworkArgs:
         All stacks must agree on the policy of a shared operator, so it omits the stack's own servers if a rule for all
         namespaces covers them. Its name differs from that of the narrower policy in Eco²'s own stack.
         """
-        if pods.namespace not in _shared.NAMESPACES:
+        if pods.namespace not in shared.NAMESPACES:
             return pods.name, policy_spec(pods, self.flows)
         general = [
             flow
@@ -78,9 +78,9 @@ class Network(pulumi.ComponentResource):
         """Adds a policy. Policies are additive: traffic is allowed if any policy allows it."""
         annotations = exceptions.annotations("NetworkPolicy", name, namespace)
         opts = pulumi.ResourceOptions(parent=self)
-        if namespace in _shared.NAMESPACES:
-            annotations = annotations | _shared.build_shared_annotations()
-            opts = _shared.retain_on_delete(opts)
+        if namespace in shared.NAMESPACES:
+            annotations = annotations | shared.build_shared_annotations()
+            opts = shared.retain_on_delete(opts)
         return NetworkPolicy(
             *self._name_policy(namespace, name, opts),
             metadata=ObjectMetaArgs(

@@ -12,15 +12,15 @@ from typing import Any
 
 import pulumi
 
-from ..cluster import Images, Operators
-from . import _shared
-from ._live_checks import with_live_checks
-from ._releases import WEBHOOK_CONFIGURATIONS, WEBHOOK_PORT_NAME, OperatorRelease, parse_release, volume_secret_name
-from ._releases import WEBHOOK_PORT as WEBHOOK_PORT
+from . import shared
+from .cluster import Images, Operators
 from .exceptions import annotated
+from .live_checks import with_live_checks
 from .manifests import KubernetesObject, Manifest
 from .manifests import ManifestError as ManifestError
 from .probes import by_connection, by_http
+from .releases import WEBHOOK_CONFIGURATIONS, WEBHOOK_PORT_NAME, OperatorRelease, parse_release, volume_secret_name
+from .releases import WEBHOOK_PORT as WEBHOOK_PORT
 from .resources import DISK, DISK_LIMIT, DISK_REQUEST
 from .security import container_context, pod_context
 
@@ -160,7 +160,7 @@ class Operator(pulumi.ComponentResource):
     def __init__(self, name: str, args: OperatorArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:operators:Operator", name, None, with_live_checks(opts))
         deployments = [manifest for manifest in args.objects if manifest["kind"] == "Deployment"]
-        self._is_shared = any(manifest["metadata"].get("namespace") in _shared.NAMESPACES for manifest in deployments)
+        self._is_shared = any(manifest["metadata"].get("namespace") in shared.NAMESPACES for manifest in deployments)
         self._release = ", ".join(map(_image_name, deployments)) or name
         before: list[pulumi.Resource] = []
         for layer in in_layers(adapted(args)):
@@ -173,8 +173,8 @@ class Operator(pulumi.ComponentResource):
         object_name = manifest["metadata"]["name"]
         opts = pulumi.ResourceOptions(parent=self, depends_on=before, version=PROVIDER_VERSION)
         if self._is_shared or kind == "CustomResourceDefinition":
-            manifest = _shared.annotate_as_shared(manifest, self._release)
-            opts = _shared.retain_on_delete(opts)
+            manifest = shared.annotate_as_shared(manifest, self._release)
+            opts = shared.retain_on_delete(opts)
         return pulumi.CustomResource(type_token(manifest), f"{name}-{kind.lower()}-{object_name}", manifest, opts)
 
 

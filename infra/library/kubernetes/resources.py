@@ -7,8 +7,8 @@ from typing import Protocol
 import pulumi
 from pulumi_kubernetes.core.v1 import ResourceRequirementsArgs
 
-from .._inputs import accepts_inputs, when_known
-from ..checks import SettingsError
+from ..engine.checks import SettingsError
+from ..engine.inputs import accepts_inputs, when_known
 
 DISK = "ephemeral-storage"
 DISK_REQUEST = "64Mi"

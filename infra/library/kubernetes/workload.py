@@ -8,9 +8,9 @@ from pulumi_kubernetes.apps import v1 as apps
 from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import LabelSelectorArgs, ObjectMetaArgs
 
-from .._inputs import InputList, InputMap, reshape
-from ._dns import build_dns_config
+from ..engine.inputs import InputList, InputMap, reshape
 from .disruption import one_at_a_time
+from .dns import build_dns_config
 from .labels import labels, metadata_of, selector
 from .placement import off_nodes, spread, with_pod_affinity
 from .probes import METRICS, Port, by_connection, by_http

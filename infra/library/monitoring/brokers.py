@@ -4,12 +4,12 @@ from collections.abc import Iterator, Sequence
 
 import pulumi
 
-from .._inputs import derive
-from ..cluster import Cluster
+from ..engine.inputs import derive
+from ..kubernetes.cluster import Cluster
 from ..kubernetes.labels import selector
 from ..rabbitmq.cluster import METRICS_PORT_NAME
-from ._component import ComponentMonitoring
 from .panels import Panel, Unit
+from .per_component import ComponentMonitoring
 from .queries import build_job_selector
 from .rules import Alert, critical, warning
 from .targets import build_job_relabeling, endpoint

@@ -8,17 +8,17 @@ from typing import cast
 
 import pulumi
 
-from .._inputs import derive
-from ..cluster import Cluster
+from ..engine.inputs import derive
+from ..kubernetes.cluster import Cluster
 from ..kubernetes.flows import Pods
 from ..kubernetes.probes import METRICS
-from ._component import ComponentMonitoring
-from ._queues import WatchedQueues, Wording, build_gauge_query
-from ._tasks import build_task_alert, build_task_panels
 from .panels import Panel, Unit
+from .per_component import ComponentMonitoring
 from .queries import build_job_selector
+from .queues import WatchedQueues, Wording, build_gauge_query
 from .rules import Alert, critical, warning
 from .targets import Target, build_job_relabeling, declare_service, endpoint
+from .tasks import build_task_alert, build_task_panels
 
 _DELAYS = "celery_delayed_[0-9]+"
 """The queues in which Celery keeps tasks with a countdown, an ETA or a retry's delay."""

@@ -4,7 +4,7 @@ import pulumi
 from pulumi_kubernetes.core.v1 import ConfigMap
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from .._inputs import reshape
+from ..engine.inputs import reshape
 from ..kubernetes.labels import labels
 from .panels import Dashboard
 

@@ -7,28 +7,28 @@ from typing import cast
 import pulumi
 
 from ...config.cluster import cluster_from_config
-from .._changes import with_fixed_location
-from .._children import Named, name_child, when_ready
-from .._inputs import InputList, accepts_inputs, derive, is_plain, validated
-from .._renames import choose_object_name
-from ..checks import SettingsError, at_least, check_name
-from ..cluster import Cluster
-from ..kubernetes import _priority
+from ..engine.checks import SettingsError, at_least, check_name
+from ..engine.inputs import InputList, accepts_inputs, derive, is_plain, validated
+from ..engine.renames import choose_object_name
+from ..kubernetes import priority
+from ..kubernetes.changes import with_fixed_location
+from ..kubernetes.children import Named, name_child, when_ready
+from ..kubernetes.cluster import Cluster
 from ..kubernetes.flows import EVERY_NAMESPACE, Addresses, Flow, Pods, pods_of
 from ..kubernetes.namespaces import Namespaces, NamespacesArgs
 from ..kubernetes.network import Network, NetworkArgs
 from ..kubernetes.operators import Operator
 from ..kubernetes.probes import METRICS
+from ..kubernetes.production import warn_about_missing_receivers
 from ..kubernetes.resources import Resources, check_quantity
-from ..production import warn_about_missing_receivers
 from ..rabbitmq.cluster import METRICS_PORT
-from . import _alertmanager
-from ._stores import POSTGRES_METRICS_PORT
-from ._tasks import FLOWER_PORT
+from . import alertmanager
 from .operator import operator_args
 from .prometheus import PORT, Prometheus, PrometheusArgs, PrometheusSettings
 from .receivers import AlertReceivers
+from .stores import POSTGRES_METRICS_PORT
 from .targets import ALERTMANAGER, OPERATOR, PROMETHEUS
+from .tasks import FLOWER_PORT
 
 _TYPE = "eco2:monitoring:Monitoring"
 _RESOURCES = Resources(cpu_request="100m", cpu_limit="1", memory_request="256Mi", memory_limit="1Gi")
@@ -98,13 +98,13 @@ class Monitoring(pulumi.ComponentResource):
         )
         pinned = operator_args(settings, cluster.images, name, alertmanager=receivers is not None)
         super().__init__(_TYPE, resource_name, *with_fixed_location(opts, namespace=name))
-        own_class = _priority.priority_class_to_create(cluster, name)
-        volumes = _priority.with_default_priority_class(cluster, own_class)
+        own_class = priority.priority_class_to_create(cluster, name)
+        volumes = priority.with_default_priority_class(cluster, own_class)
         namespace_args = NamespacesArgs(names=(name,), protect=cluster.protect_data, priority_class=own_class)
         space = Namespaces(name, namespace_args, self._child_options())
         flows = _list_egress_flows(name, cluster, metrics_ports)
         if receivers is not None:
-            flows += tuple(_alertmanager.list_network_flows(name, receivers, replicas))
+            flows += tuple(alertmanager.list_network_flows(name, receivers, replicas))
         network = Network(name, NetworkArgs(flows=flows, names=(name,), dns=cluster.dns), self._child_options(space))
         self.namespace = name
         child_name, child = self._name_child(OPERATOR, network)
@@ -124,7 +124,7 @@ class Monitoring(pulumi.ComponentResource):
         child_name, child = self._name_child(PROMETHEUS, operator, network)
         self.url = when_ready(Prometheus(child_name, server, child), f"http://{PROMETHEUS}.{name}.svc:{PORT}")
         if receivers is not None:
-            sender = _alertmanager.AlertmanagerArgs(
+            sender = alertmanager.AlertmanagerArgs(
                 namespace=name,
                 receivers=receivers,
                 replicas=replicas,
@@ -136,7 +136,7 @@ class Monitoring(pulumi.ComponentResource):
                 runbooks=cluster.runbooks,
             )
             child_name, child = self._name_child(ALERTMANAGER, operator, network)
-            _alertmanager.Alertmanager(sender, child, child_name)
+            alertmanager.Alertmanager(sender, child, child_name)
         self.cluster = replace(cluster, prometheus_namespace=name, prometheus_operator=operator)
         self.register_outputs({})
 

@@ -4,8 +4,8 @@ from typing import Any
 
 import pulumi
 
-from .._inputs import derive
-from ..cluster import Images
+from ..engine.inputs import derive
+from ..kubernetes.cluster import Images
 from ..kubernetes.manifests import KubernetesObject, Manifest
 from ..kubernetes.operators import OperatorArgs
 from .prometheus import PrometheusSettings

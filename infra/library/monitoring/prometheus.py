@@ -17,20 +17,19 @@ from pulumi_kubernetes.rbac.v1 import (
     SubjectArgs,
 )
 
-from .. import _volumes
-from .._changes import get_value_at_path
-from .._inputs import derive
-from ..cluster import Images, Storage
-from ..kubernetes import exceptions
+from ..engine.inputs import derive
+from ..kubernetes import exceptions, volumes
+from ..kubernetes.changes import get_value_at_path
+from ..kubernetes.cluster import Images, Storage
 from ..kubernetes.disruption import one_at_a_time
 from ..kubernetes.labels import labels, metadata_of, selector
 from ..kubernetes.placement import off_nodes, one_per_node
 from ..kubernetes.resources import Resources, amount, requirements
 from ..kubernetes.security import APP_UID, pod_context
 from ..stores.store import volume_claim
-from ._versions import ASSUMED_PROMETHEUS, choose_version
 from .objects import MonitoringObject, found_by
 from .targets import ALERTMANAGER, INTERVAL_SECONDS, PROMETHEUS
+from .versions import ASSUMED_PROMETHEUS, choose_version
 
 PORT = 9090
 DISCOVERY = [
@@ -117,14 +116,14 @@ class Prometheus(pulumi.ComponentResource):
             labels=labels(name, PROMETHEUS),
             spec=prometheus_spec(name, args),
             condition="Available",
-            annotations=_volumes.request_annotation(size, args.storage.storage_class),
-            opts=_volumes.options_with_volume_checks(_volumes.PROMETHEUS, opts, protect=args.storage.protect_data),
+            annotations=volumes.request_annotation(size, args.storage.storage_class),
+            opts=volumes.options_with_volume_checks(volumes.PROMETHEUS, opts, protect=args.storage.protect_data),
         )
         template_size = server.spec.apply(
             lambda deployed: get_value_at_path(deployed, "storage.volumeClaimTemplate.spec.resources.requests.storage")
         )
         claims = [f"prometheus-{name}-db-prometheus-{name}-{index}" for index in range(args.replicas)]
-        _volumes.expand_claims(server, template_size, size, args.namespace, claims)
+        volumes.expand_claims(server, template_size, size, args.namespace, claims)
         return server
 
     def _grant_namespace_access(self, name: str, watched: str, namespace: str) -> RoleBinding:

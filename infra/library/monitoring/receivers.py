@@ -11,9 +11,9 @@ from urllib.parse import urlsplit
 
 import pulumi
 
-from .._inputs import InputList, accepts_inputs, derive, reshape
-from ..checks import SettingsError, check_name
-from ..cluster import are_all_valid, is_cidr, is_port
+from ..engine.checks import SettingsError, check_name
+from ..engine.inputs import InputList, accepts_inputs, derive, reshape
+from ..kubernetes.cluster import are_all_valid, is_cidr, is_port
 from ..kubernetes.flows import INTERNET, Addresses, Namespace
 
 _HTTPS = 443

@@ -9,7 +9,7 @@ from typing import Any
 
 import pulumi
 
-from .._inputs import derive
+from ..engine.inputs import derive
 from ..kubernetes.labels import labels
 from .objects import MonitoringObject, found_by
 from .parameters import ANNOTATION, build_template, fill_in

@@ -7,12 +7,12 @@ from typing import Any
 import pulumi
 from pulumi_kubernetes.core.v1 import Service, ServicePortArgs, ServiceSpecArgs
 
-from .._inputs import InputMap
+from ..engine.inputs import InputMap
 from ..kubernetes import exceptions
-from ..kubernetes._releases import Certificate
 from ..kubernetes.labels import labels, metadata_of, selector
 from ..kubernetes.probes import METRICS
-from . import _secure_metrics
+from ..kubernetes.releases import Certificate
+from . import secure_metrics
 from .objects import MonitoringObject, found_by
 
 INTERVAL_SECONDS = 15
@@ -52,8 +52,8 @@ def declare_target(row: Target, *, release: pulumi.Input[str], opts: pulumi.Reso
     services = declare_service(row, opts)
     scraped = endpoint(METRICS.name)
     if row.is_secure:
-        token = _secure_metrics.declare_reader(row.name, row.namespace, opts)
-        scraped |= _secure_metrics.endpoint_settings(row.name, row.certificate)
+        token = secure_metrics.declare_reader(row.name, row.namespace, opts)
+        scraped |= secure_metrics.endpoint_settings(row.name, row.certificate)
         opts = pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(depends_on=[token]))
     declare_monitor(row.name, row.namespace, services, [scraped], release=release, opts=opts)
 

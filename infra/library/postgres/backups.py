@@ -7,10 +7,10 @@ from urllib.parse import urlsplit
 
 import pulumi
 
-from .._errors import warn_once
-from .._inputs import InputList, accepts_inputs, is_plain, when_known
-from ..checks import SettingsError, at_least, check_name
-from ..cluster import are_all_valid, is_cidr
+from ..engine.checks import SettingsError, at_least, check_name
+from ..engine.errors import warn_once
+from ..engine.inputs import InputList, accepts_inputs, is_plain, when_known
+from ..kubernetes.cluster import are_all_valid, is_cidr
 from ..kubernetes.flows import ANYWHERE
 
 _URL = re.compile(r"s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[A-Za-z0-9._=-]+)*/?")

@@ -9,28 +9,42 @@ from pulumi_kubernetes.apiextensions import CustomResource
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from ...config.cluster import cluster_from_config
-from .._changes import with_fixed_location
-from .._children import when_ready
-from .._inputs import InputMap, accepts_inputs, derive, validated
-from .._renames import choose_object_name
-from .._stores import Store
-from ..checks import SettingsError, as_tuple, check_name
-from ..cluster import Cluster
-from ..kubernetes import _priority
-from ..kubernetes._hooks import create_before_update_hook
-from ..kubernetes._passwords import persistent_password
-from ..kubernetes._providers import has_operators, install_once
+from ..engine.checks import SettingsError, as_tuple, check_name
+from ..engine.inputs import InputMap, accepts_inputs, derive, validated
+from ..engine.renames import choose_object_name
+from ..kubernetes import priority
+from ..kubernetes.changes import with_fixed_location
+from ..kubernetes.children import when_ready
+from ..kubernetes.cluster import Cluster
 from ..kubernetes.credentials import secret
 from ..kubernetes.disruption import one_at_a_time
 from ..kubernetes.flows import Flow, Namespace, Pods
+from ..kubernetes.hooks import create_before_update_hook
 from ..kubernetes.labels import labels, metadata_of
 from ..kubernetes.namespaces import Namespaces, NamespacesArgs
 from ..kubernetes.network import Network, NetworkArgs
+from ..kubernetes.passwords import persistent_password
+from ..kubernetes.production import warn_about_missing_backups, warn_if_unmonitored
+from ..kubernetes.providers import has_operators, install_once
 from ..kubernetes.resources import Resources
-from ..monitoring._stores import POSTGRES_METRICS_PORT, monitor_postgres
-from ..production import warn_about_missing_backups, warn_if_unmonitored
-from . import _flows, _operator, _spec, _updates
+from ..monitoring.stores import POSTGRES_METRICS_PORT, monitor_postgres
+from ..stores.connections import Store
+from . import flows, updates
 from .backups import Backups, Restore
+from .operator import check_failover_is_safe, get_operator_manifest, install_operator
+from .spec import (
+    API_GROUP,
+    KEY_ID,
+    SECRET_KEY,
+    Database,
+    ImportSource,
+    Spec,
+    build_catalog_spec,
+    build_cluster_spec,
+    build_extensions_spec,
+    build_schedule_spec,
+    instance_labels,
+)
 
 _TYPE = "eco2:postgres:PostgreSQL"
 _COMPONENT = "postgres"
@@ -63,7 +77,7 @@ class PostgreSQL(Store):
     """The namespace of the instances."""
     host: pulumi.Input[str]
     """The primary's hostname within the cluster."""
-    port: int = _flows.PORT
+    port: int = flows.PORT
     """PostgreSQL's port."""
     pods: Pods
     """The instances, as the server of a ``Flow``."""
@@ -97,7 +111,7 @@ class PostgreSQL(Store):
         backups: Backups | None = None,
         restore: Restore | None = None,
         install_operator: bool = True,
-        operator_namespace: pulumi.Input[str] = _flows.OPERATOR_NAMESPACE,
+        operator_namespace: pulumi.Input[str] = flows.OPERATOR_NAMESPACE,
         create_namespaces: bool = True,
         extensions: Sequence[pulumi.Input[str]] = (),
         opts: pulumi.ResourceOptions | None = None,
@@ -142,15 +156,15 @@ class PostgreSQL(Store):
         if backups is None:
             warn_about_missing_backups(cluster, name)
         self.host = derive("{}-rw.{}.svc".format, name, self.namespace)
-        self.pods = _flows.instance_pods(name, self.namespace)
+        self.pods = flows.instance_pods(name, self.namespace)
         self._fields = {"host": self.host, "port": str(self.port), "user": owner, "database": database}
         self._servers = {self.pods: self.port}
         self._has_policies = create_namespaces
-        self._own_class = _priority.priority_class_to_create(cluster, self.namespace) if create_namespaces else ""
-        self._database = _spec.Database(
+        self._own_class = priority.priority_class_to_create(cluster, self.namespace) if create_namespaces else ""
+        self._database = Database(
             name=name,
             namespace=self.namespace,
-            cluster=_priority.with_default_priority_class(cluster, self._own_class),
+            cluster=priority.with_default_priority_class(cluster, self._own_class),
             database=database,
             owner=owner,
             instances=instances,
@@ -186,11 +200,11 @@ class PostgreSQL(Store):
     def _install_operator(self, needed: Sequence[pulumi.Resource]) -> list[pulumi.Resource]:
         cluster = self._database.cluster
         if self._database.has_standbys:
-            _operator.check_failover_is_safe(cluster, self)
-        install = partial(_operator.install_operator, cluster, self, needed)
-        return install_once(self, _flows.OPERATOR_NAMESPACE, cluster.operators.postgres_sha256, install)
+            check_failover_is_safe(cluster, self)
+        install = partial(install_operator, cluster, self, needed)
+        return install_once(self, flows.OPERATOR_NAMESPACE, cluster.operators.postgres_sha256, install)
 
-    def _import_source(self) -> _spec.ImportSource | None:
+    def _import_source(self) -> ImportSource | None:
         """Returns the server from which a subclass imports its data."""
         return None
 
@@ -202,7 +216,7 @@ class PostgreSQL(Store):
         self, clients: Sequence[pulumi.Input[str]], own_operator: bool, operator_namespace: pulumi.Input[str]
     ) -> pulumi.Resource:
         cluster = self._database.cluster
-        is_installer = own_operator and not has_operators(self, _flows.OPERATOR_NAMESPACE)
+        is_installer = own_operator and not has_operators(self, flows.OPERATOR_NAMESPACE)
         names = tuple(dict.fromkeys((self.namespace, *([operator_namespace] if is_installer else []))))
         args = NamespacesArgs(
             protect=cluster.protect_data, names=names, home=self.namespace, priority_class=self._own_class
@@ -216,11 +230,11 @@ class PostgreSQL(Store):
         self, clients: Sequence[pulumi.Input[str]], own_operator: bool, operator_namespace: pulumi.Input[str]
     ) -> Iterator[Flow]:
         cluster = self._database.cluster
-        operator = _flows.OPERATOR if own_operator else Namespace(operator_namespace)
-        yield from _flows.list_instance_flows(cluster, self.pods, operator, self._database.buckets.values())
+        operator = flows.OPERATOR if own_operator else Namespace(operator_namespace)
+        yield from flows.list_instance_flows(cluster, self.pods, operator, self._database.buckets.values())
         yield from (Flow(Namespace(client), self.pods, (self.port,)) for client in clients)
         if own_operator:
-            yield from _flows.list_operator_flows(cluster)
+            yield from flows.list_operator_flows(cluster)
         if cluster.prometheus_namespace:
             yield Flow(Namespace(cluster.prometheus_namespace), self.pods, (POSTGRES_METRICS_PORT,))
 
@@ -234,7 +248,7 @@ class PostgreSQL(Store):
     def _declare_secrets(self, needed: Sequence[pulumi.Resource]) -> list[pulumi.Resource]:
         database = self._database
         contents: dict[str, Mapping[str, pulumi.Input[str]]] = {
-            name: {_spec.KEY_ID: bucket.access_key_id, _spec.SECRET_KEY: bucket.secret_access_key}
+            name: {KEY_ID: bucket.access_key_id, SECRET_KEY: bucket.secret_access_key}
             for name, bucket in database.buckets.items()
             if bucket._has_keys
         }
@@ -254,32 +268,30 @@ class PostgreSQL(Store):
     def _declare_database(self, operator: Sequence[pulumi.Resource], secrets: Sequence[pulumi.Resource]) -> None:
         database = self._database
         checked = self._child_options(operator)
-        checked.hooks = create_before_update_hook("eco2-postgres-version", _updates.check_catalog)
-        catalog = self._declare_object("ImageCatalog", _spec.build_catalog_spec(database), checked)
+        checked.hooks = create_before_update_hook("eco2-postgres-version", updates.check_catalog)
+        catalog = self._declare_object("ImageCatalog", build_catalog_spec(database), checked)
         opts = pulumi.ResourceOptions(
             parent=self,
             depends_on=[catalog, *secrets, *self._declare_prerequisites(operator)],
             protect=database.cluster.protect_data or None,
             custom_timeouts=_COPY_TIMEOUTS if database.source else _TIMEOUTS,
-            hooks=create_before_update_hook("eco2-postgres", _updates.check_cluster),
+            hooks=create_before_update_hook("eco2-postgres", updates.check_cluster),
         )
         cluster_resource = self._declare_object(
-            "Cluster", _spec.build_cluster_spec(database), opts, {"pulumi.com/waitFor": _ready_conditions(database)}
+            "Cluster", build_cluster_spec(database), opts, {"pulumi.com/waitFor": _ready_conditions(database)}
         )
         self._databases = [cluster_resource]
         if database.has_standbys:
             # The operator would delete a budget that has the Cluster's own name.
             budget = f"{self.name}-instances"
             metadata = metadata_of(budget, self.namespace, self.name, _COMPONENT)
-            one_at_a_time(
-                budget, metadata, _spec.instance_labels(database), self._child_options([catalog]), quorum=True
-            )
+            one_at_a_time(budget, metadata, instance_labels(database), self._child_options([catalog]), quorum=True)
         if database.extensions:
             self._declare_extensions(cluster_resource)
         if database.backups:
             self._declare_object(
                 "ScheduledBackup",
-                _spec.build_schedule_spec(self.name, database.backups),
+                build_schedule_spec(self.name, database.backups),
                 self._child_options([cluster_resource]),
             )
 
@@ -287,25 +299,25 @@ class PostgreSQL(Store):
         opts = self._child_options([cluster_resource])
         opts.custom_timeouts = _EXTENSION_TIMEOUTS
         applied = {"pulumi.com/waitFor": "jsonpath={.status.applied}=true"}
-        self._declare_object("Database", _spec.build_extensions_spec(self._database), opts, applied)
+        self._declare_object("Database", build_extensions_spec(self._database), opts, applied)
 
     def _declare_object(
-        self, kind: str, spec: _spec.Spec, opts: pulumi.ResourceOptions, annotations: Mapping[str, str] | None = None
+        self, kind: str, spec: Spec, opts: pulumi.ResourceOptions, annotations: Mapping[str, str] | None = None
     ) -> CustomResource:
         metadata = metadata_of(self.name, self.namespace, self.name, _COMPONENT, annotations)
-        return CustomResource(self.name, f"{_spec.API_GROUP}/v1", kind, spec=spec, metadata=metadata, opts=opts)
+        return CustomResource(self.name, f"{API_GROUP}/v1", kind, spec=spec, metadata=metadata, opts=opts)
 
     def _child_options(self, needed: Sequence[pulumi.Resource]) -> pulumi.ResourceOptions:
         return pulumi.ResourceOptions(parent=self, depends_on=list(needed))
 
 
-def _ready_conditions(database: _spec.Database) -> str:
+def _ready_conditions(database: Database) -> str:
     """Returns the conditions that Pulumi waits for.
 
     Waiting for archiving fails the update if the path already has another database's backups. An import does not wait
     for it, because that would prolong its clients' outage.
     """
-    if database.backups and not isinstance(database.source, _spec.ImportSource):
+    if database.backups and not isinstance(database.source, ImportSource):
         return json.dumps(["condition=Ready", "condition=ContinuousArchiving"])
     return "condition=Ready"
 
@@ -321,9 +333,9 @@ def _check_names(name: str, namespace: object, clients: Sequence[str], operator_
 def _check_operator(cluster: Cluster, is_installed_here: bool, namespace: pulumi.Input[str]) -> None:
     if not is_installed_here:
         return
-    if namespace != _flows.OPERATOR_NAMESPACE:
+    if namespace != flows.OPERATOR_NAMESPACE:
         raise SettingsError(
             "operator_namespace needs install_operator=False: the manifest installs the operator in "
-            f"{_flows.OPERATOR_NAMESPACE}."
+            f"{flows.OPERATOR_NAMESPACE}."
         )
-    _operator.get_operator_manifest(cluster).verified()
+    get_operator_manifest(cluster).verified()

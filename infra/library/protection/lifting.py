@@ -10,10 +10,10 @@ from typing import Any
 
 import pulumi
 
-from .._errors import SettingsError, warn_once
-from .._inputs import merge_maps
-from .._program import current_program
-from .._state import run_before_deletions
+from ..engine.errors import SettingsError, warn_once
+from ..engine.inputs import merge_maps
+from ..engine.program import current_program
+from ..engine.state import run_before_deletions
 from .removals import Declarations, warn_of_protected_removals
 from .subjects import GUIDE, SETTING, Subject
 

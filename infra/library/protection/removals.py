@@ -10,9 +10,9 @@ from typing import Any
 import grpc
 import pulumi
 
-from .._data import holds_data
-from .._errors import warn_once
-from .._state import decode_outputs, export_resources, is_registered, qualify_stack_name, read_state
+from ..engine.data_resources import holds_data
+from ..engine.errors import warn_once
+from ..engine.state import decode_outputs, export_resources, is_registered, qualify_stack_name, read_state
 from .subjects import GUIDE, SETTING, list_broker_subjects
 
 _BROKER_KINDS = ("Queue", "Exchange")

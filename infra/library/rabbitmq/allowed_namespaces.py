@@ -12,13 +12,13 @@ import grpc
 import pulumi
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from .._errors import SettingsError, hide_secrets, log_refusal
-from .._program import ProgramProgress, current_program, has_engine
-from .._state import decode_outputs, read_state
-from ..kubernetes._api import ALL_NAMESPACES, ClusterReadError
-from ..kubernetes._live import LiveCluster, Object
-from ..kubernetes._ownership import get_annotation
-from ..kubernetes._providers import provider_of
+from ..engine.errors import SettingsError, hide_secrets, log_refusal
+from ..engine.program import ProgramProgress, current_program, has_engine
+from ..engine.state import decode_outputs, read_state
+from ..kubernetes.api import ALL_NAMESPACES, ClusterReadError
+from ..kubernetes.live import LiveCluster, Object
+from ..kubernetes.ownership import get_annotation
+from ..kubernetes.providers import provider_of
 
 ANNOTATION = "rabbitmq.com/topology-allowed-namespaces"
 ALL = "*"

@@ -7,21 +7,21 @@ import pulumi
 from pulumi_kubernetes.core.v1 import AffinityArgs, ProbeArgs, TCPSocketActionArgs
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from .._changes import Change, describe_object
-from .._inputs import InputList, accepts_inputs, derive, is_plain, merge_maps, reshape, validated, when_known
-from ..checks import SettingsError, at_least, check_certificates
-from ..cluster import Images, Storage
-from ..kubernetes._hooks import Inputs, create_before_update_hook
+from ..engine.checks import SettingsError, at_least, check_certificates
+from ..engine.inputs import InputList, accepts_inputs, derive, is_plain, merge_maps, reshape, validated, when_known
+from ..kubernetes.changes import Change, describe_object
+from ..kubernetes.cluster import Images, Storage
 from ..kubernetes.disruption import one_at_a_time
+from ..kubernetes.hooks import Inputs, create_before_update_hook
 from ..kubernetes.labels import labels, selector
 from ..kubernetes.placement import on_nodes, one_per_node, tolerations
 from ..kubernetes.resources import amount, quantity, requirements, resources_of
 from ..kubernetes.security import container_context, pod_context
-from . import _versions as _rabbitmq_versions
-from ._config_file import format_config
-from ._route_refresh import build_timer_variables
 from .allowed_namespaces import ANNOTATION
+from .config_file import format_config
 from .objects import TIMEOUTS, RabbitmqObject
+from .route_refresh import build_timer_variables
+from .versions import find_rolling_upgrade_risk, find_upgrade_problem, image_version
 
 COMPONENT = "rabbitmq"
 """The label ``app.kubernetes.io/component`` that the operator gives the brokers' pods."""
@@ -195,7 +195,7 @@ class Broker(pulumi.ComponentResource):
 
 def _startup_probe(image: str) -> dict[str, str]:
     """From 2.22 on, the cluster operator's default startup probe needs an endpoint that RabbitMQ 4.2.4 added."""
-    version = _rabbitmq_versions.image_version(image)
+    version = image_version(image)
     is_older = version is not None and version < (4, 2, 4)[: len(version)]
     return {"rabbitmq.com/legacy-startup-probe": "true"} if is_older else {}
 
@@ -216,10 +216,10 @@ def check_update(old: Inputs, new: Inputs) -> None:
 
 @when_known
 def _check_images(old: str, new: str) -> None:
-    versions = (_rabbitmq_versions.image_version(old), _rabbitmq_versions.image_version(new))
-    if refusal := _rabbitmq_versions.find_upgrade_problem(*versions):
+    versions = (image_version(old), image_version(new))
+    if refusal := find_upgrade_problem(*versions):
         raise SettingsError(f"rabbitmqImage {new!r} is refused. {refusal} See docs/how-to/upgrade.md.")
-    if risk := _rabbitmq_versions.find_rolling_upgrade_risk(*versions):
+    if risk := find_rolling_upgrade_risk(*versions):
         pulumi.log.warn(f"{risk} See docs/how-to/upgrade.md.")
 
 

@@ -7,29 +7,27 @@ import pulumi
 from pulumi_kubernetes.networking.v1 import NetworkPolicy
 
 from ...config.cluster import cluster_from_config
-from .._changes import with_fixed_location
-from .._children import name_child, name_shared, when_ready
-from .._inputs import InputList, accepts_inputs, derive, is_plain, validated, when_known
-from .._program import current_program
-from .._renames import choose_object_name
-from ..checks import SettingsError, as_tuple, check_certificates, check_name, without_mark
-from ..cluster import Cluster
-from ..kubernetes import _priority
-from ..kubernetes._providers import has_operators, install_once, on_cluster_of, provider_of
-from ..kubernetes._releases import parse_version
+from ..engine.checks import SettingsError, as_tuple, check_certificates, check_name, without_mark
+from ..engine.inputs import InputList, accepts_inputs, derive, is_plain, validated, when_known
+from ..engine.program import current_program
+from ..engine.renames import choose_object_name
+from ..kubernetes import priority
+from ..kubernetes.changes import with_fixed_location
+from ..kubernetes.children import name_child, name_shared, when_ready
+from ..kubernetes.cluster import Cluster
 from ..kubernetes.flows import EVERY_NAMESPACE, Flow, Namespace, Pods
 from ..kubernetes.labels import metadata_of
+from ..kubernetes.names import to_label_value, unique_name
 from ..kubernetes.namespaces import Namespaces, NamespacesArgs
 from ..kubernetes.network import COMPONENT as POLICY
 from ..kubernetes.network import Network, NetworkArgs, policy_spec
 from ..kubernetes.operators import Operator, OperatorArgs, cluster_operator_args, topology_operator_args
+from ..kubernetes.production import warn_if_unmonitored
+from ..kubernetes.providers import has_operators, install_once, on_cluster_of, provider_of
+from ..kubernetes.releases import parse_version
 from ..kubernetes.resources import Resources
 from ..monitoring.brokers import watch_brokers
-from ..production import warn_if_unmonitored
 from . import flows
-from ._names import to_label_value, unique_name
-from ._operators import ClusterReference, load_releases
-from ._ready import Ready
 from .allowed_namespaces import ALL, ClientNamespaces, check_existing_broker
 from .cluster import (
     AMQP_PORT,
@@ -41,6 +39,8 @@ from .cluster import (
     BrokerArgs,
     BrokerSettings,
 )
+from .operators import ClusterReference, load_releases
+from .ready import Ready
 from .routing_check import current_routing_check
 
 _TYPE = "eco2:rabbitmq:RabbitMQ"
@@ -143,7 +143,7 @@ class RabbitMQ(pulumi.ComponentResource):
         self._set_connection_details(name, namespace or name, cluster, tls_ca)
         self._allowed, operators_namespace = validated(_check_namespaces, allowed_namespaces, operators_namespace)
         self._has_policies = create_namespaces
-        self._own_class = _priority.priority_class_to_create(cluster, self.namespace) if create_namespaces else ""
+        self._own_class = priority.priority_class_to_create(cluster, self.namespace) if create_namespaces else ""
         settings = BrokerSettings(
             node_domain=cluster.node_domain,
             replicas=replicas,
@@ -163,7 +163,7 @@ class RabbitMQ(pulumi.ComponentResource):
             namespace=self.namespace,
             settings=settings,
             images=cluster.images,
-            storage=_priority.with_default_priority_class(cluster, self._own_class),
+            storage=priority.with_default_priority_class(cluster, self._own_class),
             user_namespaces=self._choose_allowed_namespaces(name),
             plugins=derive(_add_needed_plugins, plugins),
             additional_config=additional_config,

@@ -10,7 +10,7 @@ from typing import Any
 
 import pulumi
 
-from .._inputs import accepts_inputs
+from ..engine.inputs import accepts_inputs
 
 NOTHING = "^$"
 """The permission that grants nothing."""

@@ -4,12 +4,12 @@ from collections.abc import Iterator
 
 import pulumi
 
-from ..cluster import Cluster
-from ..kubernetes._shared import RABBITMQ_NAMESPACE
+from ..kubernetes.cluster import Cluster
 from ..kubernetes.flows import EVERY_NAMESPACE, Addresses, Flow, Namespace, Peer, Pods
 from ..kubernetes.operators import WEBHOOK_PORT as WEBHOOK_PORT
-from ._operators import DEFAULT_RELEASES, OperatorReleases
+from ..kubernetes.shared import RABBITMQ_NAMESPACE
 from .cluster import COMPONENT, MANAGEMENT_PORT
+from .operators import DEFAULT_RELEASES, OperatorReleases
 
 OPERATORS_NAMESPACE = RABBITMQ_NAMESPACE
 """The operators' manifests put their objects there."""

@@ -8,7 +8,7 @@ import pulumi
 from pulumi_kubernetes.apiextensions import CustomResource
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from .._inputs import InputMap, merge_maps
+from ..engine.inputs import InputMap, merge_maps
 
 API_VERSION = "rabbitmq.com/v1beta1"
 

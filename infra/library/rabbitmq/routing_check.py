@@ -23,13 +23,13 @@ from eco2._routing.series import NEWEST, PERMIT_KEYS, TRANSIENT_QUEUES, to_serie
 from eco2._routing.versions import image_version
 from eco2._routing.vhost import VhostModel
 
-from .._errors import SettingsError, hide_secrets, log_refusal
-from .._inputs import is_plain
-from .._program import ProgramProgress, current_program
-from .._value_checks import check_strings
-from ._model import convert_object
+from ..engine.errors import SettingsError, hide_secrets, log_refusal
+from ..engine.inputs import is_plain
+from ..engine.program import ProgramProgress, current_program
+from ..engine.value_checks import check_strings
 from .cluster import BrokerArgs
 from .definitions import Binding, Definitions, Exchange, Policy, Queue
+from .model import convert_object
 from .neighbours import Location, Neighbour, allow_for, describe_object, describe_resource, is_known
 
 _POLL_SECONDS = 0.05

@@ -8,24 +8,24 @@ from typing import Any
 
 import pulumi
 
-from .._changes import Change, describe_object, get_value_at_path, with_fixed_location
-from .._children import name_child
-from .._inputs import InputMap, derive, is_plain, merge_maps, validated
-from ..checks import SettingsError
-from ..kubernetes._hooks import Inputs, create_before_update_hook
-from ..kubernetes._providers import provider_of
+from ..engine.checks import SettingsError
+from ..engine.inputs import InputMap, derive, is_plain, merge_maps, validated
+from ..kubernetes.changes import Change, describe_object, get_value_at_path, with_fixed_location
+from ..kubernetes.children import name_child
+from ..kubernetes.hooks import Inputs, create_before_update_hook
 from ..kubernetes.labels import input_labels
+from ..kubernetes.names import is_object_name, to_label_value, unique_name
+from ..kubernetes.providers import provider_of
 from ..protection.lifting import unprotect_with
 from ..protection.subjects import QUEUE, Subject, list_broker_subjects
 from . import definitions as own
-from ._checks import check_definitions, check_limits_have_policies
-from ._identity import ACCEPTED_FINDINGS, EXISTING_EXCHANGES
-from ._model import list_policy_targets
-from ._names import is_object_name, to_label_value, unique_name
-from ._protocols import Binding, Definitions, Exchange, Policy, Queue, complete, complete_definitions
-from ._routes import Routes
+from .checks import check_definitions, check_limits_have_policies
+from .identity import ACCEPTED_FINDINGS, EXISTING_EXCHANGES
+from .model import list_policy_targets
 from .neighbours import Location
 from .objects import RabbitmqObject
+from .protocols import Binding, Definitions, Exchange, Policy, Queue, complete, complete_definitions
+from .routes import Routes
 from .routing_check import Contribution, current_routing_check, parse_accepted
 
 _FIXED_FIELDS = {"type": "type", "arguments": "arguments", "durable": "durability", "autoDelete": "auto_delete"}

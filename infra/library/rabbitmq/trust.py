@@ -6,8 +6,8 @@ from dataclasses import dataclass
 import pulumi
 from pulumi_kubernetes.core.v1 import ConfigMap
 
-from .._inputs import accepts_inputs, derive
-from ..checks import without_mark
+from ..engine.checks import without_mark
+from ..engine.inputs import accepts_inputs, derive
 from ..kubernetes.labels import metadata_of
 
 NAME = "rabbitmq-ca"

@@ -8,15 +8,15 @@ import pulumi
 from pulumi_kubernetes.core.v1 import Secret
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from .._inputs import derive
-from ..checks import SettingsError
-from ..kubernetes._passwords import persistent_password
+from ..engine.checks import SettingsError
+from ..engine.inputs import derive
 from ..kubernetes.credentials import FINGERPRINT, fingerprint, secret
 from ..kubernetes.labels import input_labels
-from ._names import is_object_name, to_label_value
-from ._operators import needs_passwords, topology_version_of
-from ._protocols import Rights
+from ..kubernetes.names import is_object_name, to_label_value
+from ..kubernetes.passwords import persistent_password
 from .objects import RabbitmqObject
+from .operators import needs_passwords, topology_version_of
+from .protocols import Rights
 
 COMPONENT = "user"
 

@@ -8,29 +8,29 @@ import pulumi
 
 from eco2._routing.mistakes import describe_mistakes
 
-from .._changes import with_fixed_location
-from .._errors import warn_once
-from .._inputs import accepts_inputs, derive, validated
-from .._renames import choose_object_name
-from .._value_checks import check_integer, check_labels, check_strings, check_type
-from ..checks import SettingsError, check_name, one_of
-from ..kubernetes._providers import on_cluster_of
+from ..engine.checks import SettingsError, check_name, one_of
+from ..engine.errors import warn_once
+from ..engine.inputs import accepts_inputs, derive, validated
+from ..engine.renames import choose_object_name
+from ..engine.value_checks import check_integer, check_labels, check_strings, check_type
+from ..kubernetes.changes import with_fixed_location
 from ..kubernetes.flows import Pods
-from ..monitoring._component import ComponentMonitoring
-from ..monitoring._queues import WatchedQueues
-from ._clients import ClientPlan
-from ._clients import VhostClient as VhostClient
-from ._definitions_file import ImportedFile, read_definitions
-from ._model import QUEUE_TARGETS, draw_topology
-from ._permissions import ClientAccess
-from ._queue_defaults import check_short_form, expand_queues, retry_queue
-from ._shared_topology import SharedTopology
-from ._versions import Version, image_version
-from ._watched_queues import select_watched_queues
+from ..kubernetes.providers import on_cluster_of
+from ..monitoring.per_component import ComponentMonitoring
+from ..monitoring.queues import WatchedQueues
+from .clients import ClientPlan
+from .clients import VhostClient as VhostClient
 from .component import ExistingRabbitMQ, RabbitMQ
 from .definitions import Binding, Definitions, Exchange, Policy, Queue
+from .definitions_file import ImportedFile, read_definitions
+from .model import QUEUE_TARGETS, draw_topology
+from .permissions import ClientAccess
+from .queue_defaults import check_short_form, expand_queues, retry_queue
 from .routing_check import parse_accepted
+from .shared_topology import SharedTopology
 from .topology import TopologyArgs
+from .versions import Version, image_version
+from .watched_queues import select_watched_queues
 
 _TYPE = "eco2:rabbitmq:Vhost"
 _LONGEST_NAME = 31

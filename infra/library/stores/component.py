@@ -5,23 +5,23 @@ from collections.abc import Iterator, Sequence
 import pulumi
 
 from ...config.cluster import cluster_from_config
-from .._changes import with_fixed_location
-from .._children import when_ready
-from .._inputs import accepts_inputs, derive, validated, when_known
-from .._renames import choose_object_name
-from .._stores import Store, Variable
-from ..checks import PASSWORD, SettingsError, as_tuple, check_name
-from ..cluster import Cluster
-from ..kubernetes import _priority
-from ..kubernetes._passwords import persistent_password
+from ..engine.checks import PASSWORD, SettingsError, as_tuple, check_name
+from ..engine.inputs import accepts_inputs, derive, validated, when_known
+from ..engine.renames import choose_object_name
+from ..kubernetes import priority
+from ..kubernetes.changes import with_fixed_location
+from ..kubernetes.children import when_ready
+from ..kubernetes.cluster import Cluster
 from ..kubernetes.flows import Flow, Namespace
 from ..kubernetes.labels import metadata_of
 from ..kubernetes.namespaces import Namespaces, NamespacesArgs
 from ..kubernetes.network import Network, NetworkArgs
+from ..kubernetes.passwords import persistent_password
 from ..kubernetes.probes import METRICS
 from ..kubernetes.resources import quantity
-from ..monitoring._stores import monitor_redis
+from ..monitoring.stores import monitor_redis
 from . import redis, replicated
+from .connections import Store, Variable
 
 _TYPE = "eco2:redis:Installation"
 _MIN_MEMORY = "64Mi"
@@ -94,7 +94,7 @@ class Redis(Store):
         self.port = redis.PORT
         if isinstance(password, str):
             _validate_password(password)
-        own_class = _priority.priority_class_to_create(cluster, self.namespace) if create_namespace else ""
+        own_class = priority.priority_class_to_create(cluster, self.namespace) if create_namespace else ""
         super().__init__(_TYPE, resource_name, *with_fixed_location(opts, host=self.host))
         space = NamespacesArgs(
             names=[self.namespace], home=self.namespace, protect=cluster.protect_data, priority_class=own_class
@@ -105,7 +105,7 @@ class Redis(Store):
         args = redis.RedisArgs(
             namespace=self.namespace,
             images=cluster.images,
-            storage=_priority.with_default_priority_class(cluster, own_class),
+            storage=priority.with_default_priority_class(cluster, own_class),
             avoid_domain=cluster.node_domain,
             settings=_build_redis_settings(self.password, memory, storage),
         )

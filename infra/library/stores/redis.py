@@ -6,7 +6,7 @@ from pathlib import Path
 import pulumi
 from pulumi_kubernetes.core import v1 as core
 
-from .._inputs import derive
+from ..engine.inputs import derive
 from ..kubernetes.credentials import plain_env, secret_env
 from ..kubernetes.probes import by_script
 from ..kubernetes.resources import Resources, amount, requirements

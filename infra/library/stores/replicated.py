@@ -12,7 +12,7 @@ from pulumi_kubernetes.apps import v1 as apps
 from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.networking.v1 import NetworkPolicy
 
-from .._inputs import derive
+from ..engine.inputs import derive
 from ..kubernetes.credentials import plain_env, secret
 from ..kubernetes.disruption import one_at_a_time
 from ..kubernetes.flows import Flow, Peer, Pods, pods_of
@@ -39,7 +39,7 @@ SENTINEL = "sentinel"
 SENTINEL_PORT = 26379
 LONGEST_NAME = 43
 """The Sentinels' StatefulSet is NAME-sentinel. Kubernetes adds 11 characters to that for a label, which may have 63."""
-_SCRIPTS = Path(__file__).with_name("_scripts")
+_SCRIPTS = Path(__file__).with_name("scripts")
 _AOF_FOLDER = "replicated"
 """This differs from a single Redis' data folder. server.sh explains why."""
 _BACKLOG_BYTES = 64 * 2**20

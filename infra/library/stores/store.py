@@ -9,11 +9,11 @@ from pulumi_kubernetes.apps import v1 as apps
 from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import LabelSelectorArgs, ObjectMetaArgs
 
-from .. import _volumes
-from .._changes import get_value_at_path
-from ..cluster import Images, Storage
-from ..kubernetes._dns import build_dns_config
+from ..kubernetes import volumes as volume_checks
+from ..kubernetes.changes import get_value_at_path
+from ..kubernetes.cluster import Images, Storage
 from ..kubernetes.credentials import FINGERPRINT, fingerprint, secret
+from ..kubernetes.dns import build_dns_config
 from ..kubernetes.labels import labels, metadata_of, selector
 from ..kubernetes.placement import off_nodes
 from ..kubernetes.probes import METRICS, by_connection, by_http
@@ -85,18 +85,20 @@ def declare_stateful_set(
     name: str, store: str, args: StoreArgs, server: Server, spec: apps.StatefulSetSpecArgs, opts: pulumi.ResourceOptions
 ) -> apps.StatefulSet:
     """Declares a StatefulSet of the store named ``store``. Its volumes can grow."""
-    requested = _volumes.request_annotation(server.storage, args.storage.storage_class)
+    requested = volume_checks.request_annotation(server.storage, args.storage.storage_class)
     stateful_set = apps.StatefulSet(
         name,
         metadata=metadata_of(name, args.namespace, store, server.component, requested),
         spec=spec,
-        opts=_volumes.options_with_volume_checks(_volumes.STATEFUL_SET, opts, protect=args.storage.protect_data),
+        opts=volume_checks.options_with_volume_checks(
+            volume_checks.STATEFUL_SET, opts, protect=args.storage.protect_data
+        ),
     )
     template_size = stateful_set.spec.apply(
         lambda deployed: get_value_at_path(deployed, "volume_claim_templates[0].spec.resources.requests.storage")
     )
     claims = [f"data-{name}-{index}" for index in range(cast(int, spec.replicas))]
-    _volumes.expand_claims(stateful_set, template_size, server.storage, args.namespace, claims)
+    volume_checks.expand_claims(stateful_set, template_size, server.storage, args.namespace, claims)
     return stateful_set
 
 

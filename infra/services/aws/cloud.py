@@ -8,7 +8,7 @@ import pulumi
 from packaging.version import Version
 
 from ...config.settings import Settings
-from ...library.checks import SettingsError
+from ...library.engine.checks import SettingsError
 from ..postgres.postgres_config import DATABASE
 
 _OLDEST_SDK = Version("7.51.1")
@@ -55,7 +55,7 @@ def cloud(config: Settings) -> Cloud:
     outputs = {}
     backups = []
     if config.backups.by_aws:
-        from ._backups import AwsBackups, AwsBackupsArgs
+        from .backups import AwsBackups, AwsBackupsArgs
 
         backups_args = AwsBackupsArgs(cluster_name=aws.cluster_name, settings=config.backups, protect=protect)
         backups.append(AwsBackups("postgres-backups", backups_args))

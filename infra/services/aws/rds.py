@@ -10,9 +10,9 @@ from pulumi_aws.rds import Instance, ParameterGroup, ParameterGroupParameterArgs
 from ...config.aws import Aws
 from ...config.checks import check_store_password
 from ...config.settings import Postgres
-from ...library._changes import Change
-from ...library.checks import SettingsError
-from ...library.kubernetes._hooks import Inputs, create_before_update_hook
+from ...library.engine.checks import SettingsError
+from ...library.kubernetes.changes import Change
+from ...library.kubernetes.hooks import Inputs, create_before_update_hook
 from ...library.kubernetes.resources import amount
 from ..postgres.postgres_config import PORT, USER
 from .iam import TAGS

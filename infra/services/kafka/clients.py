@@ -2,7 +2,7 @@
 
 from pulumi_kubernetes.core.v1 import EnvVarArgs
 
-from ..._app import topology
+from ...application import topology
 from ...config.kafka import Kafka
 from ...library.kubernetes.credentials import secret_env
 from .. import namespaces

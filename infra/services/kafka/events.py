@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs
 
-from ..._app import topology
+from ...application import topology
 from ...config.cluster import Storage
 from ...config.kafka import EventsWorker
 from ...config.services import Api
@@ -15,7 +15,7 @@ from ...library.kubernetes.credentials import FINGERPRINT, fingerprint, plain_en
 from ...library.kubernetes.placement import fast_eviction_tolerations
 from ...library.kubernetes.probes import METRICS
 from ...library.kubernetes.workload import CONSUMER, REPLACE_ONE, worker_rollout
-from .. import _declared, flows
+from .. import declared, flows
 from ..app_service import AppService, AppServiceArgs
 from ..character import GRPC
 from ..platform import Credentials, log_env, postgres_env, redis_env, tracing_env
@@ -77,12 +77,12 @@ def worker_args(args: KafkaArgs) -> AppServiceArgs:
 
 def _declared_client_args(args: KafkaArgs, name: str, env: Sequence[EnvVarArgs], replicas: int = 1) -> AppServiceArgs:
     """Returns ``client_args`` with the command, tracing and mesh membership from app/topology.py."""
-    service = _declared.BY_NAME[name]
-    [module] = _declared.module_arguments(name)
+    service = declared.BY_NAME[name]
+    [module] = declared.module_arguments(name)
     tracing = tracing_env(args.platform) if service.traced else []
     client = client_args(args, name, module, [*env, *tracing], replicas)
     # The namespace stays outside the mesh, because it also holds Kafka's brokers.
-    return replace(client, pod_labels=_declared.build_mesh_labels(name, args.namespace, has_mesh=args.platform.in_mesh))
+    return replace(client, pod_labels=declared.build_mesh_labels(name, args.namespace, has_mesh=args.platform.in_mesh))
 
 
 def client_args(

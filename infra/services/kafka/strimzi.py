@@ -9,12 +9,12 @@ from pulumi_kubernetes.apiextensions import CustomResource
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 from pulumi_kubernetes.networking.v1 import NetworkPolicyPeerArgs
 
-from ..._app import topology
+from ...application import topology
 from ...config.cluster import Storage
 from ...config.kafka import Kafka as KafkaSettings
-from ...library._changes import Change, describe_object
-from ...library.kubernetes import _priority
-from ...library.kubernetes._hooks import Inputs, create_before_update_hook
+from ...library.kubernetes import priority
+from ...library.kubernetes.changes import Change, describe_object
+from ...library.kubernetes.hooks import Inputs, create_before_update_hook
 from ...library.kubernetes.labels import labels
 from ...library.kubernetes.placement import one_per_node
 from ...library.kubernetes.resources import Resources, requirements
@@ -140,7 +140,7 @@ def pool_spec(args: StrimziArgs) -> dict[str, Any]:
     )
     pod = {
         "securityContext": pod_context(fs_group=0),
-        "priorityClassName": args.storage.priority_class or _priority.ECO2,
+        "priorityClassName": args.storage.priority_class or priority.ECO2,
         **anti_affinity,
     }
     return {

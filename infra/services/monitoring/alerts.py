@@ -5,16 +5,16 @@ from dataclasses import dataclass, field, replace
 
 import pulumi
 
-from ..._app import topology
+from ...application import topology
 from ...config.monitoring import Alerts
-from ...library._inputs import derive
-from ...library.monitoring._held_dead_letters import build_held_alert
+from ...library.engine.inputs import derive
 from ...library.monitoring.brokers import (
     certificate_expiry_alert,
     missing_broker_alerts,
     resource_alarm_alerts,
     resource_warning_alerts,
 )
+from ...library.monitoring.held_dead_letters import build_held_alert
 from ...library.monitoring.objects import RELEASE
 from ...library.monitoring.queries import of_queues
 from ...library.monitoring.rules import Alert, Rule, critical, declare_rules, warning

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from ..._app import topology
+from ...application import topology
 from ...library.monitoring.queries import of_queues
 from ...library.monitoring.rules import Rule
 

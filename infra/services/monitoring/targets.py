@@ -6,7 +6,7 @@ from typing import Any, cast
 
 import pulumi
 
-from ..._app import topology
+from ...application import topology
 from ...library.kubernetes.labels import selector
 from ...library.kubernetes.operators import CLUSTER_OPERATOR_PORT as CLUSTER_OPERATOR_PORT
 from ...library.kubernetes.operators import TOPOLOGY_OPERATOR_PORT as TOPOLOGY_OPERATOR_PORT
@@ -23,10 +23,12 @@ from ...library.monitoring.targets import (
     endpoint,
     per_queue_endpoint,
 )
-from ...library.rabbitmq._operators import DEFAULT_RELEASES, OperatorReleases
 from ...library.rabbitmq.cluster import METRICS_PORT_NAME
+from ...library.rabbitmq.operators import DEFAULT_RELEASES, OperatorReleases
 from ...library.stores import redis
-from .. import _builtin_model, _metrics, gateway, namespaces
+from .. import builtin_model as model_server
+from .. import gateway, namespaces
+from ..metrics import PORTS
 from ..postgres import server as postgres
 
 BROKER = "rabbitmq"
@@ -56,11 +58,11 @@ def _rabbitmq_operator_targets(releases: OperatorReleases) -> tuple[Target, ...]
 
 _SERVICES = {
     service.name: of_app(service.namespace, service.namespace, service.name, port.name)
-    for service, port in _metrics.PORTS.items()
+    for service, port in PORTS.items()
 }
 GATEWAY = _SERVICES[gateway.SERVICE]
-_BUILTIN_MODEL = _SERVICES[_builtin_model.SERVICE]
-EVENTS = tuple(_SERVICES[service.name] for service in _metrics.PORTS if topology.Server.KAFKA in service.uses)
+_BUILTIN_MODEL = _SERVICES[model_server.SERVICE]
+EVENTS = tuple(_SERVICES[service.name] for service in PORTS if topology.Server.KAFKA in service.uses)
 APPS = tuple(target for target in _SERVICES.values() if target not in (GATEWAY, _BUILTIN_MODEL, *EVENTS))
 """The services that every stack runs."""
 OPERATORS = _rabbitmq_operator_targets(DEFAULT_RELEASES)

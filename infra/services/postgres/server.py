@@ -8,14 +8,14 @@ from pulumi_kubernetes.core import v1 as core
 
 from ...config.cluster import Images
 from ...config.settings import Postgres as PostgresSettings
-from ...library._changes import Change, describe_object, get_value_at_path
-from ...library.kubernetes._hooks import Inputs, create_before_update_hook
+from ...library.kubernetes.changes import Change, describe_object, get_value_at_path
 from ...library.kubernetes.credentials import plain_env, secret_env
+from ...library.kubernetes.hooks import Inputs, create_before_update_hook
 from ...library.kubernetes.probes import by_connection, by_script
 from ...library.kubernetes.resources import requirements
 from ...library.kubernetes.security import APP_UID, container_context
-from ...library.postgres._spec import major_version_from_tag
-from ...library.postgres._updates import OTHER_MAJOR
+from ...library.postgres.spec import major_version_from_tag
+from ...library.postgres.updates import OTHER_MAJOR
 from ...library.stores.store import DATA_DIR, PASSWORD_KEY, Server, StoreArgs, exporter, serve
 from .postgres_config import DATABASE, PORT, USER, account_file, clients_file, server_config
 

@@ -10,7 +10,7 @@ from PIL import Image
 
 import app.photos.pictures  # noqa: F401 (registers the HEIF format)
 from app.domain.problem import Problem
-from app.photos._decoder import Decoder
+from app.photos.decoder import Decoder
 from app.photos.pool import MAIN_LIMITS
 from tests.bench.parsers.measuring import Subject, fill
 from tests.bench.parsers.requests import PHOTO

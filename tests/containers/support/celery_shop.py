@@ -16,7 +16,7 @@ from typing import Any
 
 import httpx
 
-from infra.library.celery import _checks, _processes, _vhost
+from infra.library.celery import checks, processes, vhost
 from infra.library.celery.arguments import Beat, Worker
 from infra.library.rabbitmq.definitions import Rights
 from tests.common.clients import ROOT, Broker, wait_for
@@ -26,7 +26,7 @@ from tests.containers.support.application import Application
 VHOST = "shop"
 DEFAULT = Worker(concurrency=2, options=["--hostname=default@here"])
 REPORTS = Worker(queues=["reports"], concurrency=1, longest_task="20s", options=["--hostname=reports@here"])
-QUEUES = _vhost.worker_queues([DEFAULT, REPORTS])
+QUEUES = vhost.worker_queues([DEFAULT, REPORTS])
 PROBE_TIMEOUT_SECONDS = 6
 IMPATIENT = {"ECO2_PATIENCE_SECONDS": str(PROBE_TIMEOUT_SECONDS)}
 RESULTS_DATABASE = 9
@@ -68,7 +68,7 @@ def mounted_launcher(folder: Path) -> Path:
     launcher = folder / "launcher"
     if not launcher.exists():
         launcher.mkdir()
-        for name, text in _processes.launcher_files().items():
+        for name, text in processes.launcher_files().items():
             (launcher / name).write_text(text, encoding="utf-8")
     return launcher
 
@@ -120,7 +120,7 @@ class Shop:
         self.redis = application.redis().from_url(self._backend)
 
     def declare(self, dead_letter_policy: dict[str, int] | None = None) -> None:
-        wanted = _vhost.build_vhost_definitions(VHOST, [DEFAULT, REPORTS], dead_letter_policy or {})
+        wanted = vhost.build_vhost_definitions(VHOST, [DEFAULT, REPORTS], dead_letter_policy or {})
         self._put(f"vhosts/{VHOST}", default_queue_type="quorum")
         for exchange in wanted.exchanges:
             self._put(f"exchanges/{VHOST}/{exchange.name}", type=exchange.type, durable=True)
@@ -152,21 +152,21 @@ class Shop:
             "PYTHONPATH": self._path,
             "CELERY_BROKER_URL": f"amqp://{permissions.name}:{self._password}@127.0.0.1:{self.port}/{VHOST}",
             "CELERY_RESULT_BACKEND": self._backend,
-            "ECO2_CELERY_SETTINGS": _vhost.build_celery_settings(QUEUES, ""),
+            "ECO2_CELERY_SETTINGS": vhost.build_celery_settings(QUEUES, ""),
         }
 
     def env(self, process: Worker | Beat) -> dict[str, str]:
         if isinstance(process, Beat):
-            permissions = _vhost.publisher_permissions("shop-beat", "shop", control=True)
+            permissions = vhost.publisher_permissions("shop-beat", "shop", control=True)
         else:
-            permissions = _vhost.worker_permissions("-".join(("shop", *process.queues)), "shop", process.queues, QUEUES)
-        return self.login(permissions) | _processes.build_env_variables("shop", process)
+            permissions = vhost.worker_permissions("-".join(("shop", *process.queues)), "shop", process.queues, QUEUES)
+        return self.login(permissions) | processes.build_env_variables("shop", process)
 
     @contextmanager
     def running(self, process: Worker | Beat, *options: str, **env: str) -> Iterator[CeleryProcess]:
         words = [
-            word.replace(_checks.SCHEDULE_FOLDER, str(self._folder))
-            for word in _processes.build_container_command(process)[2:]
+            word.replace(checks.SCHEDULE_FOLDER, str(self._folder))
+            for word in processes.build_container_command(process)[2:]
         ]
         log = self._folder / f"{words[0]}-{secrets.token_hex(3)}.log"
         command = [sys.executable, str(mounted_launcher(self._folder)), *words, *options]
@@ -179,13 +179,13 @@ class Shop:
 
     def publish(self, statement: str, *, control: bool = False, **env: str) -> Any:
         """Runs a statement in a publisher process and returns its ``answer``. On failure, raises with the output."""
-        credentials = self.login(_vhost.publisher_permissions(f"shop-web-{control}", "shop", control=control))
+        credentials = self.login(vhost.publisher_permissions(f"shop-web-{control}", "shop", control=control))
         program = f"from celery import *; from shop import *; answer = None\n{statement}\nprint(json.dumps(answer))"
         return json.loads(self._run(["-c", program], credentials | {"SHOP_IS_PUBLISHER": "1"} | env))
 
     def web(self, program: str, *, hook: bool = True, control: bool = False, **env: str) -> Any:
         """Runs a whole program as a publisher, and returns its ``answer`` variable."""
-        credentials = self.login(_vhost.publisher_permissions(f"shop-web-{control}", "shop", control=control))
+        credentials = self.login(vhost.publisher_permissions(f"shop-web-{control}", "shop", control=control))
         if hook:
             credentials |= {**hook_environment(self._folder), "ECO2_BROKER_URL": credentials["CELERY_BROKER_URL"]}
         lines = ("import json, os; from celery import Celery; answer = None", program, "print(json.dumps(answer))")

@@ -24,7 +24,7 @@ from eco2._base.cache import Cache, content_hash
 from eco2._base.paths import get_cache_root
 from eco2._base.processes import run
 from eco2._cli.containers import podman
-from infra.library.rabbitmq._versions import NEWEST_IMAGE
+from infra.library.rabbitmq.versions import NEWEST_IMAGE
 from lab import packages
 from lab.builder.images import APPLICATION, NEXT_BROKER, ImageBuilder, select_images
 from lab.builder.tools import ToolBuilder

@@ -27,7 +27,7 @@ PROGRAMS = {
     "savers": ("import app.savers.__main__", {"sqlalchemy"}),
     "authz": ("import app.authz.__main__", {"grpc", "redis"}),
     "model": ("import app.builtin_model.__main__", {"aiohttp", "PIL"}),
-    "decoder": ("import app.photos._child", {"PIL"}),
+    "decoder": ("import app.photos.child", {"PIL"}),
     "celery-beat": ("from app.celery import app; app.Beat()", {"celery", "redis"}),
 }
 

@@ -16,9 +16,9 @@ from eco2._cli.stack import Stack
 from eco2._project.stack_file import CLUSTER, TOPOLOGY, read_stack_file
 from infra.config.keys import defaults
 from infra.library.kubernetes import manifests
-from infra.library.kubernetes._default_manifests import DEFAULT_MANIFESTS, list_former_urls
-from infra.library.kubernetes._shared import SHARED
+from infra.library.kubernetes.default_manifests import DEFAULT_MANIFESTS, list_former_urls
 from infra.library.kubernetes.manifests import Manifest, ManifestError, digest
+from infra.library.kubernetes.shared import SHARED
 from tests.common.clients import ROOT
 from tests.common.releases import RELEASES, Release
 from tests.unit.cli import clusters

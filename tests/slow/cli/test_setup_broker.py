@@ -13,8 +13,8 @@ from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import Object
 from infra.config.keys import defaults
-from infra.library.kubernetes._ownership import OWNER
-from infra.library.rabbitmq._versions import NEWEST_IMAGE
+from infra.library.kubernetes.ownership import OWNER
+from infra.library.rabbitmq.versions import NEWEST_IMAGE
 from tests.slow.cli.test_setup import DEV, DIGEST, OPERATOR, OPT_OUT_FLAGS, PROD, User
 from tests.slow.cli.test_setup import user as user
 from tests.unit.cli import clusters

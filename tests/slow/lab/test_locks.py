@@ -8,9 +8,9 @@ import pytest
 
 from eco2._base.errors import CliError
 from eco2._base.processes import run
-from lab._locks.__main__ import update_locks
-from lab._locks.files import Lock, list_locks, read_pins
-from lab._locks.resolving import Upgrade
+from lab.lockfiles.__main__ import update_locks
+from lab.lockfiles.files import Lock, list_locks, read_pins
+from lab.lockfiles.resolving import Upgrade
 from tests.common.clients import ROOT
 
 FILE = "requirements.lock"

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from infra import RabbitMQ, Vhost
-from infra.library.checks import SettingsError
-from policies._topology.vhosts import read_topologies
+from infra.library.engine.checks import SettingsError
 from policies.resources import Resource, Stack
+from policies.topology.vhosts import read_topologies
 from tests.unit.conftest import PINNED, record
 from tests.unit.policies.conftest import as_stack, changed
 from tests.unit.policies.topologies import analyze, binding, exchange, policy, queue

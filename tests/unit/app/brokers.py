@@ -16,10 +16,10 @@ from kombu.message import Message
 from app.messaging import confirms
 from app.messaging.confirms import Publication, PublisherPool
 from app.messaging.routes import find_route
-from app.worker._returns import resend_redelivered
 from app.worker.consumer import ReportingConsumer
 from app.worker.kinds import WorkerKind
 from app.worker.pool import DrainingPool
+from app.worker.returns import resend_redelivered
 
 
 @dataclass(frozen=True)

@@ -55,7 +55,7 @@ import sys
 from celery.app.utils import find_app
 [found] = {find_app(name) for name in ("app", "app.celery_app", "app.worker", "app.celery:app")}
 found.finalize()
-print(type(found).__name__, "app.worker._telemetry" in sys.modules)
+print(type(found).__name__, "app.worker.telemetry" in sys.modules)
 """
     result = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
     assert result.stdout.split() == ["Application", "False"], (

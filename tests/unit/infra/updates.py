@@ -17,7 +17,7 @@ from pulumi.runtime.proto import resource_pb2
 from tests.unit.conftest import RecordedResource, Recording, RecordingMonitor, record
 
 _PROVIDER = "pulumi:providers:kubernetes"
-_NEED_AN_ENGINE = ("_state", "_renames", "kubernetes._hooks", "rabbitmq._deployed")
+_NEED_AN_ENGINE = ("engine.state", "engine.renames", "kubernetes.hooks", "rabbitmq.deployed")
 """The checks of a live cluster stay disabled."""
 
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from infra.library.cluster import Images
+from infra.library.kubernetes.cluster import Images
 from policies.resources import Resource
 from policies.rules.clients import CONSUMES
 from policies.rules.images import full_repository_name, is_approved, limit_image_registries

@@ -10,10 +10,10 @@ from pulumi.runtime import rpc
 
 from eco2._routing.key_index import KeyIndex
 from eco2._routing.keys import Keys, format_keys, parse_pattern
-from policies._topology.vhosts import EXISTING_EXCHANGES
 from policies.resources import Resource
 from policies.rules.editions import CURRENT_EDITION
 from policies.stack_settings import list_stack_names, load_settings
+from policies.topology.vhosts import EXISTING_EXCHANGES
 from tests.unit.conftest import SECRET, SPECIAL
 from tests.unit.policies.conftest import Case, changed, messages
 from tests.unit.policies.topologies import analyze, binding, exchange, plain, policy, queue, shop, within

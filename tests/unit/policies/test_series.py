@@ -10,9 +10,9 @@ from pulumi.runtime import rpc
 
 from eco2._routing.series import NEWEST
 from infra import Exchange, Queue, RabbitMQ, Vhost
-from infra.library.rabbitmq._versions import NEWEST_IMAGE
-from policies._topology.vhosts import read_series
+from infra.library.rabbitmq.versions import NEWEST_IMAGE
 from policies.resources import Resource
+from policies.topology.vhosts import read_series
 from tests.unit.conftest import ROOT, record
 from tests.unit.policies.conftest import as_stack, changed
 from tests.unit.policies.topologies import analyze, binding, broker, exchange, policy, queue, shop

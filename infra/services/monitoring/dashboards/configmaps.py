@@ -5,7 +5,7 @@ from dataclasses import dataclass
 import pulumi
 
 from ....library.monitoring.dashboards import declare_dashboard
-from . import _model
+from . import model
 from .broker import BROKERS
 from .dead_letters import DEAD_LETTERS
 from .pipeline import PIPELINE, WITH_REPLICATED_STORES
@@ -28,6 +28,6 @@ class Dashboards(pulumi.ComponentResource):
         super().__init__("eco2:monitoring:Dashboards", name, None, opts)
         child = pulumi.ResourceOptions(parent=self)
         shown = (WITH_REPLICATED_STORES, *ALL[1:]) if args.replicated_stores else ALL
-        for dashboard in (*shown, *([_model.DASHBOARD] if args.builtin_model else [])):
+        for dashboard in (*shown, *([model.DASHBOARD] if args.builtin_model else [])):
             declare_dashboard(f"{name}-{dashboard.name}", args.namespace, dashboard, child, called=dashboard.name)
         self.register_outputs({})

@@ -1,6 +1,6 @@
 """The dashboard of failed messages."""
 
-from ...._app import topology
+from ....application import topology
 from ....library.monitoring.panels import Dashboard, Panel, Unit, by_queue
 from .. import queries
 

@@ -3,7 +3,7 @@
 import pytest
 
 from app.state.record import Reason
-from app.steps._download import download_photo
+from app.steps.download import download_photo
 from app.steps.running import StepFailed
 from tests.common.platforms import linux_only
 from tests.unit.app.photos.test_download import site  # noqa: F401

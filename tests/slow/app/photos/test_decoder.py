@@ -15,7 +15,7 @@ import pytest
 from PIL import Image
 
 from app.domain.problem import Problem
-from app.photos._decoder import Decoder, Limits
+from app.photos.decoder import Decoder, Limits
 from app.photos.health import DecodingHealth
 from app.photos.jpeg import JPEG
 from app.photos.pictures import prepare_photo
@@ -36,7 +36,7 @@ PATIENT = Limits(MAIN_LIMITS.memory_bytes, cpu_seconds=600)
 
 PARENT = """
 from io import BytesIO
-from app.photos._decoder import Decoder, Limits
+from app.photos.decoder import Decoder, Limits
 from tests.data.costly_photos import slow_jpeg
 
 idle, busy = (Decoder(Limits(600_000_000, 600)) for _ in range(2))
@@ -46,7 +46,7 @@ busy.prepare(BytesIO(slow_jpeg()))
 
 SECRETIVE_PARENT = """
 import ctypes, os, sys
-from app.photos._decoder import Decoder, Limits
+from app.photos.decoder import Decoder, Limits
 
 if len(sys.argv) == 1:
     # Give up root's capabilities (PR_CAPBSET_DROP), as a container does. Other users have none.
@@ -147,7 +147,7 @@ def test_refused_videos_do_not_stay_in_child(children, decoder):
 
 
 def test_child_that_has_grown_is_replaced(children, decoder, monkeypatch):
-    monkeypatch.setattr("app.photos._decoder._GROWTH_BYTES_MAX", 100_000)
+    monkeypatch.setattr("app.photos.decoder._GROWTH_BYTES_MAX", 100_000)
     decoder.start()
     [child] = children()
     assert decoder.prepare(PHOTO) == PREPARED

@@ -10,7 +10,7 @@ import pytest
 from PIL import Image
 
 from app.domain.problem import Problem
-from app.photos._decoder import Decoder
+from app.photos.decoder import Decoder
 from app.photos.pictures import prepare_photo
 from app.photos.pool import MAIN_LIMITS, SPARE_LIMITS
 from app.photos.refusals import LARGE

@@ -4,8 +4,8 @@ from itertools import product
 
 import pytest
 
-from app.rules._conditions import CONDITIONS
 from app.rules.catalogue import ITEMS, RULES, WARNINGS
+from app.rules.conditions import CONDITIONS
 from app.rules.identification import decide_rule, identify
 
 HAZARDOUS = "생활계유해폐기물"

@@ -4,11 +4,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from app.rules._search import read_name
-from app.rules._search.words import CONDITIONS, WORDS
 from app.rules.advice import advice_for_match, advice_for_scan, search_items
 from app.rules.catalogue import ITEMS, Item
 from app.rules.identification import decide_rule
+from app.rules.item_search import read_name
+from app.rules.item_search.words import CONDITIONS, WORDS
 
 DANGERS = [name for name, condition in CONDITIONS.items() if condition.is_danger]
 WORDS_PER_PIECE = 100

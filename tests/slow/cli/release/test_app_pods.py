@@ -13,8 +13,8 @@ from eco2._cli.release.logs import show_logs
 from eco2._cli.release.one_off import plan_job
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, Object, labels_of, name_of
-from infra.library._rollback import ROLLED_BACK_TO
 from infra.library.celery.arguments import Worker
+from infra.library.engine.rollback import ROLLED_BACK_TO
 from tests.slow.infra.library.test_celery_whole_app import MIGRATE, container, peers, shop
 from tests.unit.conftest import Recording, record
 from tests.unit.infra.library.test_celery_app import IMAGE, app, existing_broker

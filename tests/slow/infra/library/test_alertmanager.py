@@ -12,7 +12,7 @@ import yaml
 
 from infra import AlertReceivers, Monitoring
 from infra.config import settings
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.flows import INTERNET
 from tests.slow import variants
 from tests.unit.conftest import PINNED, UNSET, Recording, record, run_stack, stack_config

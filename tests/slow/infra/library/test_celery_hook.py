@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from infra.library.celery import _hook, _processes, _vhost
+from infra.library.celery import hook, processes, vhost
 
-SETTINGS = {"ECO2_CELERY_SETTINGS": _vhost.build_celery_settings(["mail"], ""), "CELERY_BROKER_URL": "amqp://ours"}
+SETTINGS = {"ECO2_CELERY_SETTINGS": vhost.build_celery_settings(["mail"], ""), "CELERY_BROKER_URL": "amqp://ours"}
 QUEUES = "import celery; print(*celery.Celery().amqp.queues)"
 
 
@@ -16,7 +16,7 @@ QUEUES = "import celery; print(*celery.Celery().amqp.queues)"
 def launcher(tmp_path: Path) -> Path:
     folder = tmp_path / "launcher"
     folder.mkdir()
-    for name, text in _processes.launcher_files().items():
+    for name, text in processes.launcher_files().items():
         (folder / name).write_text(text, encoding="utf-8")
     return folder
 
@@ -53,7 +53,7 @@ def test_hook_does_nothing_without_the_apps_secret(launcher: Path) -> None:
 
 def test_hook_mounts_cover_both_python_prefixes() -> None:
     [entry] = [Path(entry).name for entry in sys.path if entry.endswith(".zip")]
-    mounts = {mount.mount_path for mount in _hook.launcher_mount("launcher").mounts}
+    mounts = {mount.mount_path for mount in hook.launcher_mount("launcher").mounts}
     assert {f"/usr/lib/{entry}", f"/usr/local/lib/{entry}"} <= mounts
 
 

@@ -25,8 +25,8 @@ from infra import (
     Web,
     Worker,
 )
-from infra.library.celery._hook import IMPORT_FOLDERS
-from infra.library.checks import SettingsError
+from infra.library.celery.hook import IMPORT_FOLDERS
+from infra.library.engine.checks import SettingsError
 from tests.unit.conftest import PINNED, RecordedResource, Recording, record
 from tests.unit.infra.library.test_celery_app import NAME, app, existing_broker, secret_values
 

@@ -5,8 +5,8 @@ from pathlib import Path
 
 from hypothesis import given, settings
 
-from infra.library.checks import SettingsError
-from infra.library.rabbitmq._model import draw_topology
+from infra.library.engine.checks import SettingsError
+from infra.library.rabbitmq.model import draw_topology
 from tests.common.documents import replace_one_value
 from tests.unit.infra.library.test_definitions_file import TEXT, read
 from tests.unit.infra.library.test_definitions_file import file as file

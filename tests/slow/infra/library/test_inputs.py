@@ -11,7 +11,7 @@ import pytest
 from pulumi import Output
 
 import infra as eco2
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from tests.certificates import Authority
 from tests.unit.conftest import Recording, record
 from tests.unit.infra.library.input_examples import EXAMPLES, MARK, plain_app

@@ -13,11 +13,11 @@ import pulumi
 import pytest
 import yaml
 
-from infra.library.kubernetes import _api, _live, _login, _rollout
-from infra.library.kubernetes._api import ClusterReadError
-from infra.library.kubernetes._live import LiveCluster
-from infra.library.kubernetes._ownership import Declared
-from infra.library.kubernetes._rollout import wait_for_rollout
+from infra.library.kubernetes import api, live, login, rollout
+from infra.library.kubernetes.api import ClusterReadError
+from infra.library.kubernetes.live import LiveCluster
+from infra.library.kubernetes.ownership import Declared
+from infra.library.kubernetes.rollout import wait_for_rollout
 from tests.certificates import Authority
 from tests.common.platforms import closed_port
 from tests.common.servers import ScriptedApi
@@ -82,8 +82,8 @@ def authority(tmp_path_factory: pytest.TempPathFactory) -> Authority:
 
 @pytest.fixture
 def server(authority: Authority, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Server]:
-    monkeypatch.setattr(_api, "_PAUSES", (0, 0))
-    monkeypatch.setattr(_live, "has_engine", lambda: True)
+    monkeypatch.setattr(api, "_PAUSES", (0, 0))
+    monkeypatch.setattr(live, "has_engine", lambda: True)
     monkeypatch.setenv("HOME", str(tmp_path))
     for variable in ("KUBECONFIG", "KUBERNETES_SERVICE_HOST"):
         monkeypatch.delenv(variable, raising=False)
@@ -176,7 +176,7 @@ def test_token_is_not_sent_to_an_unverified_server(server: Server) -> None:
 
 
 def test_module_that_hides_the_client_is_reported(server: Server, monkeypatch) -> None:
-    monkeypatch.delitem(sys.modules, _login.__name__)
+    monkeypatch.delitem(sys.modules, login.__name__)
     monkeypatch.setitem(sys.modules, "kubernetes.client", None)
     with pytest.raises(ClusterReadError, match="rename any module"):
         read_namespace(connect(server.kubeconfig()))
@@ -201,7 +201,7 @@ def test_errors_omit_credentials(server: Server) -> None:
 def test_proxy_is_chosen_as_the_provider_does(monkeypatch, cluster: dict, address: str, expected: str | None) -> None:
     monkeypatch.setenv("https_proxy", "proxy.example:3128")
     monkeypatch.setenv("no_proxy", "10.0.0.0/8")
-    assert _login.find_proxy(cluster, address) == expected
+    assert login.find_proxy(cluster, address) == expected
 
 
 @pytest.mark.parametrize("scheme", ["http", "socks5"])
@@ -241,7 +241,7 @@ def test_clusters_with_two_addresses_are_compared_by_uid(server: Server, authori
     "unfinished", [{"observedGeneration": 1}, {"updatedReplicas": 1}, {"replicas": 3}, {"availableReplicas": 1}]
 )
 def test_rollout_needs_all_new_pods_and_no_old_one(server: Server, monkeypatch, unfinished: dict) -> None:
-    monkeypatch.setattr("infra.library.kubernetes._rollout.POLL_SECONDS", 0)
+    monkeypatch.setattr("infra.library.kubernetes.rollout.POLL_SECONDS", 0)
     status = {"observedGeneration": 2, "updatedReplicas": 2, "replicas": 2, "availableReplicas": 2}
     server.objects[DEPLOYMENT] = {"metadata": {"generation": 2}, "spec": {"replicas": 2}, "status": status}
     metadata = {"name": "web", "namespace": "shop", "annotations": {"pulumi.com/timeoutSeconds": "0"}}
@@ -262,7 +262,7 @@ def test_unreadable_rollout_only_warns(server: Server, monkeypatch) -> None:
 
 
 def test_stateful_set_with_the_status_of_its_previous_version_is_not_rolled_out(monkeypatch) -> None:
-    monkeypatch.setattr(_rollout, "POLL_SECONDS", 0)
+    monkeypatch.setattr(rollout, "POLL_SECONDS", 0)
     status = {"observedGeneration": 1, "replicas": 1, "updatedReplicas": 1, "availableReplicas": 1}
     stale = {"metadata": {"name": "redis", "namespace": "shop", "generation": 2}, "spec": {"replicas": 1}}
     cluster = AsyncMock(**{"list_objects.return_value": []})

@@ -6,13 +6,13 @@ from typing import Any
 
 import pytest
 
-from infra.library.checks import SettingsError
-from infra.library.cluster import Cluster, Images, Operators
-from infra.library.kubernetes._releases import MetricsEndpoint
+from infra.library.engine.checks import SettingsError
+from infra.library.kubernetes.cluster import Cluster, Images, Operators
 from infra.library.kubernetes.manifests import ManifestError, digest
 from infra.library.kubernetes.operators import WEBHOOK_KINDS, adapted, topology_operator_args
-from infra.library.rabbitmq._operators import DEFAULT_RELEASES, load_releases
+from infra.library.kubernetes.releases import MetricsEndpoint
 from infra.library.rabbitmq.component import RabbitMQ
+from infra.library.rabbitmq.operators import DEFAULT_RELEASES, load_releases
 from tests.unit.conftest import CLUSTER_OPERATOR, PINNED, Recording, record, run_stack
 from tests.unit.infra.library.test_operators import container, env
 from tests.unit.policies.conftest import as_stack, violations_by_rule

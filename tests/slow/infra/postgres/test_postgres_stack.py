@@ -9,8 +9,8 @@ import yaml
 
 from eco2._cli.pin import pin
 from infra.config import settings
-from infra.library.checks import SettingsError
-from infra.services.postgres import _guards
+from infra.library.engine.checks import SettingsError
+from infra.services.postgres import guards
 from tests.slow import variants
 from tests.unit.conftest import UNSET, Recording, record, run_stack, stack_config
 from tests.unit.policies.conftest import as_stack, violations_by_rule
@@ -72,9 +72,9 @@ def test_service_check_precedes_database_creation() -> None:
     stack = prod("replicated")
     service = stack.one("Service", "postgres")
     assert service in stack.dependencies_of(stack.one("Cluster", "postgres-ha"))
-    _guards.check_service(prod("forward").one("Service", "postgres").inputs, service.inputs)
+    guards.check_service(prod("forward").one("Service", "postgres").inputs, service.inputs)
     with pytest.raises(SettingsError, match="has not finished"):
-        _guards.check_service(prod("single").one("Service", "postgres").inputs, service.inputs)
+        guards.check_service(prod("single").one("Service", "postgres").inputs, service.inputs)
 
 
 def test_move_back_reopens_old_volume_before_switching() -> None:
@@ -94,10 +94,10 @@ def test_only_data_preserving_transitions_are_allowed(old: str, new: str) -> Non
     }.get((old, new))
     inputs = [prod(form).one("Namespace", "postgres").inputs for form in (old, new)]
     if refusal is None:
-        _guards.check_store_transition(*inputs)
+        guards.check_store_transition(*inputs)
     else:
         with pytest.raises(SettingsError, match=refusal):
-            _guards.check_store_transition(*inputs)
+            guards.check_store_transition(*inputs)
 
 
 @pytest.mark.parametrize("form", ["forward", "replicated", "back"])

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from infra.config import settings
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from tests.slow import variants
 from tests.unit.conftest import Recording, record, run_stack, stack_config
 from tests.unit.infra.services.test_api_service import (

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from app import topology
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from tests.slow import variants
 from tests.unit.conftest import RecordedResource, Recording, run_stack
 from tests.unit.infra.config.test_settings import load

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from infra.config import settings
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from tests.certificates import Authority
 from tests.slow import variants
 from tests.unit.conftest import Recording, record, run_stack, stack_config

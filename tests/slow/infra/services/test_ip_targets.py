@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from tests.slow import variants
 from tests.unit.conftest import Recording, run_stack
 from tests.unit.infra.services.test_api_service import AWS, OFFICE, PRIVATE, aws_annotations, exposure, service

@@ -7,7 +7,7 @@ import pytest
 
 from app import topology
 from app.settings import EventsWorkerSettings, OutboxSettings
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from infra.services.broker import after
 from tests.slow import variants
 from tests.unit.conftest import ROOT, RecordedResource, Recording, record, run_stack

@@ -5,13 +5,13 @@ from typing import Any
 import pytest
 
 from app import topology
-from app._topology import model_timeout
 from app.definitions import build_broker_definitions
+from app.topology_model import model_timeout
 from infra.config import settings
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.flows import INTERNET
 from infra.library.rabbitmq.cluster import CONSUMER_TIMEOUT_MS
-from infra.services import _builtin_model
+from infra.services import builtin_model
 from infra.services.flows import PODS, WEBHOOK_WORKER, flows
 from tests.slow.infra.services.test_builtin_model import BUILTIN
 from tests.unit.conftest import Recording, record, run_stack, stack_config
@@ -63,7 +63,7 @@ def test_default_timeout_changes_no_policy_or_grace_period(dev: Recording) -> No
         ({}, ["scan-worker"]),
         ({"modelBaseUrl": OLLAMA}, ["scan-worker"]),
         (BUILTIN, ["scan-worker"]),
-        (BUILTIN | {"imageUrlDownloader": "model"}, [_builtin_model.SERVICE]),
+        (BUILTIN | {"imageUrlDownloader": "model"}, [builtin_model.SERVICE]),
         ({"modelBaseUrl": OLLAMA, "imageUrlDownloader": "model"}, []),
         ({"modelBaseUrl": OLLAMA, "imageUrlDownloader": "none"}, []),
         (RESTRICTED, []),

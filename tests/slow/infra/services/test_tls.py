@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from tests.certificates import Authority
 from tests.unit.conftest import RecordedResource, Recording, run_stack
 from tests.unit.infra.config.test_settings import load

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.builder._photo_decoders import read_versions
+from lab.builder.photo_decoders import read_versions
 from lab.builder.sbom import SCHEMA, build_sbom
 from tests.common.platforms import linux_only
 

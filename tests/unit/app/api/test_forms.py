@@ -5,7 +5,7 @@ import pytest
 from pydantic import BaseModel, ValidationError
 
 from app.rules import MAJOR_CATEGORIES, SITUATION_TAGS
-from app.steps._forms import DisposalAnswer, WasteClassification
+from app.steps.forms import DisposalAnswer, WasteClassification
 
 CAN = {
     "major_category": "재활용폐기물",

@@ -4,7 +4,7 @@ from dataclasses import asdict
 
 import pytest
 
-from app.api._language import negotiate_language
+from app.api.language import negotiate_language
 from app.character import character_pb2
 from app.character.translations import localize_character
 from app.db.migrations.versions.m0001_tables import CHARACTERS

@@ -8,8 +8,8 @@ from prometheus_client import REGISTRY
 from redis import RedisError
 
 from app import topology
-from app.api import _resumer
-from app.api._resumer import Resumer, select_missing
+from app.api import resumer as resumer_module
+from app.api.resumer import Resumer, select_missing
 from app.state.ending import EndingStore, UnfinishedScan
 from app.state.resuming import QueuedScan, ResumeResult, ResumingStore
 from tests.common.clients import wait_for
@@ -52,9 +52,9 @@ def endings():
 def resumer(store, endings, monkeypatch):
     """Provides a resumer that does not pause. All queues are empty, and have a consumer."""
     for pause in ("_CLAIM_SECONDS", "_CONFIRM_SECONDS", "_PUBLISH_SECONDS"):
-        monkeypatch.setattr(_resumer, pause, 0.001)
-    monkeypatch.setattr(_resumer, "open_connection", MagicMock())
-    monkeypatch.setattr(_resumer, "ConfirmingPublisher", lambda _: Mock(count=lambda _: (0, 1)))
+        monkeypatch.setattr(resumer_module, pause, 0.001)
+    monkeypatch.setattr(resumer_module, "open_connection", MagicMock())
+    monkeypatch.setattr(resumer_module, "ConfirmingPublisher", lambda _: Mock(count=lambda _: (0, 1)))
     resumer = Resumer(store, endings, Mock())
     yield resumer
     resumer.stop()
@@ -69,8 +69,8 @@ def test_scan_resumes_only_if_it_is_missing_twice_without_moving(resumer, store)
 
 def test_workers_get_time_to_publish_and_to_report_before_a_scan_resumes(resumer, store, monkeypatch):
     steps = []
-    monkeypatch.setattr(_resumer, "_PUBLISH_SECONDS", "publish")
-    monkeypatch.setattr(_resumer, "_CONFIRM_SECONDS", "report")
+    monkeypatch.setattr(resumer_module, "_PUBLISH_SECONDS", "publish")
+    monkeypatch.setattr(resumer_module, "_CONFIRM_SECONDS", "report")
     monkeypatch.setattr(resumer._stopping, "wait", steps.append)
     store.list_queued.side_effect = lambda: steps.append("list") or VISION[:1]
     store.resume.side_effect = lambda _: steps.append("resume")
@@ -89,7 +89,7 @@ def test_idle_search_does_not_connect_to_the_broker(resumer, store):
     store.list_queued.return_value = []
     resumer.search()
     store.list_queued.assert_called_once()
-    _resumer.open_connection.assert_not_called()
+    resumer_module.open_connection.assert_not_called()
 
 
 @pytest.mark.parametrize("has_failed", [True, False])
@@ -122,7 +122,7 @@ def test_overdue_scans_fail_while_the_broker_is_unavailable(resumer, store, endi
         UnfinishedScan("waiting", "u1", is_overdue=True, waits_for_model=True),
     ]
     store.list_queued.return_value = VISION
-    _resumer.open_connection.side_effect = ConnectionRefusedError
+    resumer_module.open_connection.side_effect = ConnectionRefusedError
     with pytest.raises(ConnectionRefusedError):
         resumer.search()
     assert endings.fail.call_args_list == [call("queued", "waited_too_long"), call("waiting", "model_unavailable")]

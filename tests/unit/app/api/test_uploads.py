@@ -12,7 +12,7 @@ import pytest
 
 from app.api import shedding, uploads
 from app.api.services import get_services
-from app.photos._decoder import Decoder
+from app.photos.decoder import Decoder
 from tests.unit.app.conftest import Api
 
 DECODERS = 2

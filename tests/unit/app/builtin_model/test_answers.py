@@ -9,7 +9,7 @@ from app.builtin_model import answers, recognition, vectors
 from app.builtin_model.items import ITEM_PROMPTS, NO_WASTE_PROMPTS, PROMPTS, TEXT_PROMPT
 from app.builtin_model.recognition import Recognition, classify_vector, load_prompt_vectors
 from app.rules.catalogue import ITEMS, LANGUAGES, RULES
-from app.steps._forms import DisposalAnswer, WasteClassification
+from app.steps.forms import DisposalAnswer, WasteClassification
 from tests.common.advice import advice_for_item
 
 METAL = "재활용폐기물_금속류"

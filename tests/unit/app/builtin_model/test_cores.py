@@ -1,6 +1,6 @@
 import pytest
 
-from app.builtin_model import _cores as cores
+from app.builtin_model import cores
 
 
 @pytest.mark.parametrize(

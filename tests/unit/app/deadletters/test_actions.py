@@ -11,8 +11,8 @@ from redis.exceptions import ConnectionError
 
 from app import topology
 from app.deadletters.__main__ import ExitCode, parse_arguments, run_command
-from app.deadletters._selection import SelectionError
 from app.deadletters.message import DeadLetter
+from app.deadletters.selection import SelectionError
 from app.state.reopening import ReopenResult
 from tests.unit.app.deadletters.conftest import DIED_AT, REWARD, FakeBroker, death, reward_letter
 

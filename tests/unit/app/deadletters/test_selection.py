@@ -5,8 +5,8 @@ import json
 
 import pytest
 
-from app.deadletters._printing import format_json
-from app.deadletters._selection import Chosen, Key, Selection, build_key, choose_for_listing
+from app.deadletters.printing import format_json
+from app.deadletters.selection import Chosen, Key, Selection, build_key, choose_for_listing
 
 
 def key(name: str, body: bytes = b"", **headers: object) -> Key:

@@ -573,7 +573,7 @@ def test_uploads_do_not_clear_image_url_alert(
         assert alert_after_a_refusal_and_an_answer_to(UPLOAD) == 1
         assert alert_after_a_refusal_and_an_answer_to(ADDRESS) == 0
         assert caplog.text.count("cannot be used") == 1
-        monkeypatch.setattr("app.model_client._availability._WAITING_SECONDS", 0)
+        monkeypatch.setattr("app.model_client.availability._WAITING_SECONDS", 0)
         assert alert_after_a_refusal_and_an_answer_to(UPLOAD) == 0
 
 

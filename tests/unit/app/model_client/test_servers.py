@@ -11,7 +11,7 @@ from prometheus_client import REGISTRY
 from pydantic import BaseModel, ValidationError
 
 from app import clients
-from app.model_client import _availability, chat, transport
+from app.model_client import availability, chat, transport
 from app.model_client.chat import ModelClient
 from app.model_client.errors import (
     RETRY,
@@ -193,7 +193,7 @@ def test_restart_makes_scans_wait_and_only_a_long_outage_alerts(
     client = connect()
     endpoint.always(outage)
     for now, alert in ((0, 0), (60, 0), (1000, 0), (1130, 1)):
-        monkeypatch.setattr(_availability, "time", SimpleNamespace(monotonic=lambda now=now: now))
+        monkeypatch.setattr(availability, "time", SimpleNamespace(monotonic=lambda now=now: now))
         with pytest.raises(CallFailed) as failure:
             ask(client)
         assert (failure.value.decision.delay_seconds > 0, read_alert()) == (True, alert)
@@ -205,7 +205,7 @@ def test_alarm_ends_when_no_scan_has_returned_for_five_minutes(
     endpoint: Endpoint, clock, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Another worker may have answered all waiting scans, so this one never sees the recovery."""
-    monkeypatch.setattr(_availability, "time", SimpleNamespace(monotonic=clock))
+    monkeypatch.setattr(availability, "time", SimpleNamespace(monotonic=clock))
     client = connect()
     endpoint.always(refusal(401, ""))
     alarms = []
@@ -301,7 +301,7 @@ def test_only_answers_and_waits_are_counted(endpoint: Endpoint) -> None:
 def test_busy_model_is_logged_each_minute_without_an_answer(
     endpoint: Endpoint, clock, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_availability, "time", SimpleNamespace(monotonic=clock))
+    monkeypatch.setattr(availability, "time", SimpleNamespace(monotonic=clock))
     client = connect()
     busy = refusal(429, "The quota is 0.")
     for response in (*[busy] * 3, answer(HELLO), *[busy] * 9):

@@ -30,7 +30,7 @@ from app.photos.refusals import DecoderUnavailable
 from app.settings import ImageDownloader
 from app.state.record import Reason
 from app.state.steps import StepInput
-from app.steps._picture import picture_url
+from app.steps.picture import picture_url
 from app.steps.running import StepFailed
 from tests.certificates import Authority
 from tests.common.servers import LocalServer, QuietServer

@@ -11,7 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from PIL import Image
 
-from app.api._form import TEXT, read_form
+from app.api.form import TEXT, read_form
 from app.api.problems import Problem
 from tests.unit.app.conftest import Api
 

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import pytest
 
-from app.photos._decoder import DecodingFailed
+from app.photos.decoder import DecodingFailed
 from app.photos.pool import MAIN_LIMITS, DecoderPool, DecodersBusy
 from app.photos.refusals import (
     LARGE,

@@ -6,9 +6,9 @@ import pytest
 
 from app import rules
 from app.rules import MAJOR_CATEGORIES, RECYCLABLE_MIDDLE_CATEGORIES, SITUATION_TAGS, catalogue
-from app.rules._conditions import CONDITIONS
-from app.rules._search.effects import EFFECTS
 from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, SOURCES, WARNINGS, Text
+from app.rules.conditions import CONDITIONS
+from app.rules.item_search.effects import EFFECTS
 
 HANGUL = re.compile("[가-힣]")
 

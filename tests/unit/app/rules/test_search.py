@@ -4,11 +4,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from app.rules._search import Match, find_matching_items, names, read_name
-from app.rules._search.compounds import APPLIANCES
-from app.rules._search.text import normalize_text
 from app.rules.advice import advice_for_match, search_items
 from app.rules.catalogue import CASES, ITEMS
+from app.rules.item_search import Match, find_matching_items, names, read_name
+from app.rules.item_search.compounds import APPLIANCES
+from app.rules.item_search.text import normalize_text
 from tests.common.advice import advice_for_item
 
 

@@ -6,12 +6,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from app.rules._search import read_name
-from app.rules._search.effects import EFFECTS
-from app.rules._search.text import normalize_text
-from app.rules._search.words import WORDS, find_words
 from app.rules.advice import advice_for_match
 from app.rules.catalogue import ITEMS
+from app.rules.item_search import read_name
+from app.rules.item_search.effects import EFFECTS
+from app.rules.item_search.text import normalize_text
+from app.rules.item_search.words import WORDS, find_words
 from tests.common.advice import advice_for_item
 
 ENTRIES = [(entry.removesuffix("*"), condition) for condition, entries in WORDS.words.items() for entry in entries]

@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from app.model_client import transport
-from app.runtime import _dns
+from app.runtime import dns
 
 pytestmark = pytest.mark.privileged
 
@@ -80,7 +80,7 @@ def lookups():
     server = DnsServer()
     server.is_lost = lambda name, number: "corp.test" in name and number % 2 == 0
     found = {"plain": look_up("host1", "host2.data.svc")}
-    _dns.install()
+    dns.install()
     found["half lost"] = look_up("host3", "host4.data.svc", "missing.data.svc")
     server.is_lost = lambda name, number: True
     found["all lost"] = look_up("host3", "host4.data.svc")

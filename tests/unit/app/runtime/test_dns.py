@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from app.runtime import _dns
+from app.runtime import dns
 from app.runtime.loop import Loop
 from tests.certificates import Authority
 from tests.common.clients import wait_for
@@ -45,37 +45,37 @@ class ScriptedResolver:
 def long_timeouts(monkeypatch):
     """Raises the timeouts, so that a busy machine does not look like a slow resolver."""
     for name in ("_SHORT_WAIT_SECONDS", "_LONG_WAIT_SECONDS", "_NEXT_ATTEMPT_SECONDS", "_SHORTEST_TIMEOUT_SECONDS"):
-        monkeypatch.setattr(_dns, name, 30)
+        monkeypatch.setattr(dns, name, 30)
 
 
 def test_resolver_falls_back_to_latest_address():
-    resolve = _dns.Resolver(ScriptedResolver(OLD, NEW, FAILURE), "")
+    resolve = dns.Resolver(ScriptedResolver(OLD, NEW, FAILURE), "")
     assert [resolve(HOST, 6379) for _ in range(4)] == [OLD, NEW, NEW, NEW]
 
 
 def test_nxdomain_raises_and_evicts_cached_address():
     script = ScriptedResolver(OLD, NXDOMAIN, FAILURE)
-    resolve = _dns.Resolver(script, "")
+    resolve = dns.Resolver(script, "")
     resolve(HOST, 6379)
     with pytest.raises(socket.gaierror, match="not known"):
         resolve(HOST, 6379)
     with pytest.raises(socket.gaierror, match="Temporary"):
         resolve(HOST, 6379)
-    assert len(script.requests) == 2 + _dns.ATTEMPTS
+    assert len(script.requests) == 2 + dns.ATTEMPTS
 
 
 def test_slow_nxdomain_needs_all_attempts_to_agree(monkeypatch):
-    monkeypatch.setattr(_dns, "_SHORTEST_TIMEOUT_SECONDS", 0)
-    resolve = _dns.Resolver(ScriptedResolver(NXDOMAIN, OLD, FAILURE, NXDOMAIN), "")
+    monkeypatch.setattr(dns, "_SHORTEST_TIMEOUT_SECONDS", 0)
+    resolve = dns.Resolver(ScriptedResolver(NXDOMAIN, OLD, FAILURE, NXDOMAIN), "")
     assert [resolve(HOST, 6379), resolve(HOST, 6379)] == [OLD, OLD]
     with pytest.raises(socket.gaierror, match="not known"):
         resolve(HOST, 6379)
 
 
 def test_hanging_lookup_is_shared_and_does_not_block(monkeypatch):
-    monkeypatch.setattr(_dns, "_SHORT_WAIT_SECONDS", 0.01)
+    monkeypatch.setattr(dns, "_SHORT_WAIT_SECONDS", 0.01)
     script = ScriptedResolver(OLD, NEW)
-    resolve = _dns.Resolver(script, "")
+    resolve = dns.Resolver(script, "")
     resolve(HOST, 6379)
     script.answers.clear()
     with ThreadPoolExecutor(8) as callers:
@@ -86,15 +86,15 @@ def test_hanging_lookup_is_shared_and_does_not_block(monkeypatch):
 
 
 def test_short_wait_applies_to_recent_and_service_addresses(monkeypatch):
-    monkeypatch.setattr(_dns, "_SHORT_WAIT_SECONDS", 0)
-    old, recent = (_dns.CachedAddresses(OLD, _dns.time.monotonic() - age) for age in (3600, 0))
+    monkeypatch.setattr(dns, "_SHORT_WAIT_SECONDS", 0)
+    old, recent = (dns.CachedAddresses(OLD, dns.time.monotonic() - age) for age in (3600, 0))
     cases = [(HOST, old), (f"{HOST}.cluster.local", old), ("api.test", recent), ("api.test", old)]
-    assert [_dns.wait_seconds(*case) for case in cases] == [0, 0, 0, 30]
+    assert [dns.wait_seconds(*case) for case in cases] == [0, 0, 0, 30]
 
 
 def test_dns_cache_evicts_least_recently_used(monkeypatch):
-    monkeypatch.setattr(_dns, "_KNOWN_MAX", 2)
-    resolve = _dns.Resolver(ScriptedResolver(OLD, OLD, OLD, OLD, FAILURE), "")
+    monkeypatch.setattr(dns, "_KNOWN_MAX", 2)
+    resolve = dns.Resolver(ScriptedResolver(OLD, OLD, OLD, OLD, FAILURE), "")
     assert [resolve(host, 6379) for host in "abacac"] == [OLD] * 6
     with pytest.raises(socket.gaierror):
         resolve("b", 6379)
@@ -103,7 +103,7 @@ def test_dns_cache_evicts_least_recently_used(monkeypatch):
 def test_invalid_name_raises_its_own_error_without_a_retry():
     script = ScriptedResolver(UnicodeError("label too long"))
     with pytest.raises(UnicodeError, match="label too long"):
-        _dns.Resolver(script, "")("x" * 64, 80)
+        dns.Resolver(script, "")("x" * 64, 80)
     assert len(script.requests) == 1
 
 
@@ -112,7 +112,7 @@ def test_resolver_works_when_threads_cannot_start(monkeypatch):
         raise RuntimeError("can't start new thread")
 
     monkeypatch.setattr(threading.Thread, "start", refuse)
-    assert _dns.Resolver(ScriptedResolver(OLD), "")(HOST, 6379) == OLD
+    assert dns.Resolver(ScriptedResolver(OLD), "")(HOST, 6379) == OLD
 
 
 @pytest.mark.parametrize(
@@ -124,10 +124,10 @@ def test_resolver_works_when_threads_cannot_start(monkeypatch):
     ],
 )
 def test_service_is_looked_up_by_its_full_name(search, asked, tmp_path, monkeypatch):
-    monkeypatch.setattr(_dns, "RESOLV_CONF", tmp_path / "resolv.conf")
-    _dns.RESOLV_CONF.write_text(f"nameserver 127.0.0.1\n{search}\n")
+    monkeypatch.setattr(dns, "RESOLV_CONF", tmp_path / "resolv.conf")
+    dns.RESOLV_CONF.write_text(f"nameserver 127.0.0.1\n{search}\n")
     script = ScriptedResolver(OLD)
-    resolve = _dns.Resolver(script, _dns.read_cluster_domain())
+    resolve = dns.Resolver(script, dns.read_cluster_domain())
     for host in (HOST, "api.test", None):
         resolve(host, 6379)
     assert script.requests == [asked, "api.test", None]
@@ -138,7 +138,7 @@ def test_forked_child_does_not_wait_for_a_lookup_of_its_parent(monkeypatch):
     script = ScriptedResolver(OLD)
     script.answers.clear()
     monkeypatch.setattr(socket, "getaddrinfo", script)
-    _dns.install()
+    dns.install()
     with ThreadPoolExecutor(1) as parent:
         pending = parent.submit(socket.getaddrinfo, HOST, 6379)
         wait_for("the parent's query", lambda: script.requests, 30, 0.01)

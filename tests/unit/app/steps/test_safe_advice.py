@@ -10,15 +10,15 @@ from hypothesis import strategies as st
 
 from app import rules
 from app.domain.rewards import RewardRequest
-from app.rules._conditions import CONDITIONS
-from app.rules._search import read_name
-from app.rules._search.phrases import PHRASES
 from app.rules.advice import Guess, advice_for_scan
 from app.rules.catalogue import CASES, ITEMS, LANGUAGES, METHODS, RULES, WARNINGS
+from app.rules.conditions import CONDITIONS
 from app.rules.identification import decide_rule, list_insufficiencies
+from app.rules.item_search import read_name
+from app.rules.item_search.phrases import PHRASES
 from app.state.record import Step
-from app.steps._forms import DisposalAnswer, WasteClassification
 from app.steps.chain import classify_photo, look_up_rule, write_answer
+from app.steps.forms import DisposalAnswer, WasteClassification
 from tests.common.advice import advice_for_item
 from tests.unit.app.conftest import STEP_INPUT, FakeModel, run_with_model
 

@@ -11,7 +11,7 @@ from app import clients, tasks, topology
 from app.messaging.failures import PermanentFailure, TemporaryFailure
 from app.state.resuming import ScanMessage
 from app.steps.running import StepOutcome
-from app.worker._absences import AbsenceReporter
+from app.worker.absences import AbsenceReporter
 from tests.unit.app.brokers import FakeBroker, work
 from tests.unit.app.conftest import FakeSteps
 

@@ -9,7 +9,7 @@ from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
 from eco2._cli.containers.broker import check_data, choose_official_image
 from eco2._cli.containers.variables import read_variables
-from infra.library.rabbitmq._versions import NEWEST_IMAGE
+from infra.library.rabbitmq.versions import NEWEST_IMAGE
 from tests.common.clients import ROOT
 
 FLAGS_4_0 = "[classic_mirrored_queue_version,\n 'rabbitmq_4.0.0',restart_streams]."

@@ -8,7 +8,7 @@ import pytest
 
 from eco2._cli.doctor import apps, command
 from eco2._engine.kubectl import Object
-from infra.library.celery._pods import WEB_ADDRESS
+from infra.library.celery.pods import WEB_ADDRESS
 from infra.library.kubernetes.labels import labels, selector
 from tests.common.servers import LocalServer, QuietServer
 from tests.unit.cli.doctor.test_deployed import DeployedCluster, ago, terminated_state

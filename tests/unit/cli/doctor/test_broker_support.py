@@ -8,7 +8,7 @@ import pytest
 from eco2._cli.doctor.broker_support import check_support
 from eco2._cli.findings import Finding, Severity
 from eco2._cli.stack import Stack
-from infra.library.rabbitmq._versions import END_OF_SUPPORT, NEWEST_IMAGE
+from infra.library.rabbitmq.versions import END_OF_SUPPORT, NEWEST_IMAGE
 from tests.unit.cli.doctor.test_deployed import DeployedCluster
 from tests.unit.cli.doctor.test_deployed import cluster as cluster
 

@@ -11,7 +11,7 @@ from eco2._engine.history import Update
 from eco2._engine.recovery import recover
 from eco2._engine.state import DEPLOYMENT, JOB, State
 from eco2._engine.update import UpdateFailed
-from infra.library.kubernetes._shared import SHARED
+from infra.library.kubernetes.shared import SHARED
 
 
 def workload(image, **metadata):

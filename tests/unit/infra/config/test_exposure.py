@@ -9,7 +9,7 @@ import pytest
 from app.gateway.hosts import Hosts
 from infra.config import exposure, settings
 from infra.config.gateway import Gateway
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from tests.unit.conftest import Recording, record, stack_config
 from tests.unit.infra.services.test_api_service import ARN, AWS, BALANCED, INTERNAL, OFFICE, OPEN, WITHOUT_AWS
 from tests.unit.infra.services.test_gateway import ISSUER

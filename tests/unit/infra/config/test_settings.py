@@ -11,7 +11,7 @@ from infra.config import keys, settings
 from infra.config.page import COMMON, PAGE, page
 from infra.config.services import check_webhook_secret
 from infra.config.settings import config_keys
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from tests.unit.conftest import ROOT, Recording, read_config, record, stack_config
 
 SCHEMA = {key: entry for key, entry in read_config("Pulumi.yaml").items() if ":" not in key}

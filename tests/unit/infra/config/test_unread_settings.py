@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from infra import cluster_from_config
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from tests.unit.conftest import record
 
 Run = Callable[..., None]

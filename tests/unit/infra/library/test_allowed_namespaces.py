@@ -9,9 +9,9 @@ import pytest
 from google.protobuf.struct_pb2 import Struct
 
 from infra import RabbitMQ
-from infra.library.checks import SettingsError
-from infra.library.kubernetes._api import ClusterReadError
-from infra.library.kubernetes._live import LiveCluster
+from infra.library.engine.checks import SettingsError
+from infra.library.kubernetes.api import ClusterReadError
+from infra.library.kubernetes.live import LiveCluster
 from infra.library.rabbitmq import allowed_namespaces
 from infra.library.rabbitmq.allowed_namespaces import ANNOTATION
 from tests.unit.conftest import record

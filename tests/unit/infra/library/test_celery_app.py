@@ -19,8 +19,8 @@ from hypothesis import strategies as st
 from pulumi_kubernetes.core import v1 as core
 
 from infra import Beat, CeleryApp, Egress, Pod, RabbitMQ, RedisResults, ResultsFromSecret, Scale, Worker
-from infra.library.celery import _processes, _vhost
-from infra.library.checks import SettingsError
+from infra.library.celery import processes, vhost
+from infra.library.engine.checks import SettingsError
 from tests.certificates import Authority
 from tests.unit.conftest import PINNED, RecordedResource, Recording, record
 
@@ -89,7 +89,7 @@ def test_celery_app_needs_only_image_and_app_name() -> None:
     assert [deployment.metadata["name"] for deployment in stack.of_kind("Deployment")] == ["shop-worker-default"]
     assert stack.one("Namespace", "shop")
     queues = {queue.spec["name"]: queue.spec["type"] for queue in stack.of_kind("Queue")}
-    assert queues == dict.fromkeys(["celery", *map(_vhost.dead_letter_queue, ("celery", "unrouted"))], "quorum")
+    assert queues == dict.fromkeys(["celery", *map(vhost.dead_letter_queue, ("celery", "unrouted"))], "quorum")
     assert secret_values(stack.one("Secret", "shop-worker-default")).keys() == {
         "CELERY_BROKER_URL",
         "ECO2_CELERY_SETTINGS",
@@ -105,7 +105,7 @@ def test_grace_period_and_consumer_timeout_exceed_longest_task() -> None:
     assert policy(shared, "celery")["consumer-timeout"] == (3 * 60 + 5) * 60_000
 
 
-@pytest.mark.parametrize("queue", [_vhost.dead_letter_queue(name) for name in ("celery", _vhost.UNROUTED)])
+@pytest.mark.parametrize("queue", [vhost.dead_letter_queue(name) for name in ("celery", vhost.UNROUTED)])
 def test_dead_letters_expire_only_on_request(queue: str) -> None:
     limits = {"delivery-limit": -1, "max-length-bytes": 256 * 2**20, "overflow": "reject-publish"}
     assert policy(shop(), queue) == limits
@@ -194,7 +194,7 @@ def test_publisher_gets_the_hook_in_its_own_namespace() -> None:
     publishers = []
     stack = record(lambda: publishers.append(app().publisher("web", namespace="web")))
     [volume] = publishers[0].volumes
-    assert stack.one("ConfigMap", volume.config_map.name, "web").inputs["data"] == _processes.launcher_files()
+    assert stack.one("ConfigMap", volume.config_map.name, "web").inputs["data"] == processes.launcher_files()
     assert {mount.name for mount in publishers[0].volume_mounts} == {volume.name}
     assert [variable.name for variable in publishers[0].env] == ["ECO2_BROKER_URL"]
 
@@ -323,7 +323,7 @@ def test_pod_options_are_applied() -> None:
 
 
 def test_launcher_supports_oldest_celery_python() -> None:
-    for text in _processes.launcher_files().values():
+    for text in processes.launcher_files().values():
         tree = ast.parse(text, feature_version=(3, 9))
         assert not [node for node in ast.walk(tree) if isinstance(node, ast.ImportFrom) and node.level]
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from infra.library.celery._processes import LAUNCHER
+from infra.library.celery.processes import LAUNCHER
 
 
 @pytest.fixture

@@ -7,10 +7,10 @@ from unittest.mock import AsyncMock, Mock
 import pulumi
 import pytest
 
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes import cluster_identity
-from infra.library.kubernetes._api import ClusterReadError, MissingContextError
-from infra.library.kubernetes._live import LiveCluster
+from infra.library.kubernetes.api import ClusterReadError, MissingContextError
+from infra.library.kubernetes.live import LiveCluster
 
 PROVIDERS = "urn:pulumi:dev::shop::pulumi:providers:kubernetes::"
 

@@ -13,7 +13,7 @@ import pytest
 import yaml
 
 import infra as eco2
-from infra.library.cluster import Cluster
+from infra.library.kubernetes.cluster import Cluster
 from infra.library.kubernetes.flows import pods_of
 from infra.library.monitoring.brokers import watch_brokers
 from infra.library.monitoring.celery import watch_app

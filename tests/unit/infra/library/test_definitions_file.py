@@ -8,8 +8,8 @@ import pytest
 
 from eco2._routing.files import LARGEST_MIB
 from infra import Cluster, RabbitMQ, Vhost
-from infra.library.checks import SettingsError
-from infra.library.rabbitmq._definitions_file import read_definitions
+from infra.library.engine.checks import SettingsError
+from infra.library.rabbitmq.definitions_file import read_definitions
 from tests.unit.conftest import PINNED, ROOT, Recording, record
 from tests.unit.policies.conftest import as_stack
 from tests.unit.policies.topologies import analyze

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from infra import Monitoring, RabbitMQ, Resources
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from tests.unit.conftest import PINNED, UNSET, Recording, record
 
 

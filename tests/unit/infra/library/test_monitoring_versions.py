@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from infra.library.cluster import Images
+from infra.library.kubernetes.cluster import Images
 from infra.library.monitoring.installation import Monitoring
 from infra.library.monitoring.receivers import AlertReceivers
 from tests.unit.conftest import PINNED, UNSET, record

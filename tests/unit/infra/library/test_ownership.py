@@ -10,15 +10,15 @@ import pytest
 from google.protobuf.struct_pb2 import Struct
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from infra.library._rollback import UNRECORDED_VARIABLE
-from infra.library.checks import SettingsError
-from infra.library.kubernetes import _ownership
-from infra.library.kubernetes._api import ClusterReadError
-from infra.library.kubernetes._live import UPSERT_VARIABLE, LiveCluster
-from infra.library.kubernetes._ownership import OWNER, Creations, Declared, check_creation, check_shared_update
-from infra.library.kubernetes._passwords import persistent_password
-from infra.library.kubernetes._shared import SHARED
+from infra.library.engine.checks import SettingsError
+from infra.library.engine.rollback import UNRECORDED_VARIABLE
+from infra.library.kubernetes import ownership
+from infra.library.kubernetes.api import ClusterReadError
 from infra.library.kubernetes.labels import PART_OF
+from infra.library.kubernetes.live import UPSERT_VARIABLE, LiveCluster
+from infra.library.kubernetes.ownership import OWNER, Creations, Declared, check_creation, check_shared_update
+from infra.library.kubernetes.passwords import persistent_password
+from infra.library.kubernetes.shared import SHARED
 from tests.unit.conftest import record
 
 
@@ -51,7 +51,7 @@ def warnings(monkeypatch):
 @pytest.fixture(autouse=True)
 def during_update(monkeypatch):
     monkeypatch.delenv(UPSERT_VARIABLE, raising=False)
-    monkeypatch.setattr(_ownership, "current_stack_name", lambda: "shop/dev")
+    monkeypatch.setattr(ownership, "current_stack_name", lambda: "shop/dev")
     monkeypatch.setattr(pulumi.runtime, "is_dry_run", lambda: False)
 
 
@@ -105,8 +105,8 @@ def test_adoption_skips_objects_of_other_stacks(monkeypatch, owner, expected):
 def test_adoption_is_recommended_only_for_an_object_that_the_state_lacks(monkeypatch, uid, recommends_adoption):
     state = Struct()
     state["urn:old"] = {"type": "kubernetes:core/v1:Secret", "outputs": {"metadata": {"uid": uid}}}
-    monkeypatch.setattr(_ownership, "has_engine", lambda: True)
-    monkeypatch.setattr(_ownership, "read_state", AsyncMock(return_value=state))
+    monkeypatch.setattr(ownership, "has_engine", lambda: True)
+    monkeypatch.setattr(ownership, "read_state", AsyncMock(return_value=state))
     secret = Declared("v1", "Secret", {"name": "key", "namespace": "shop"})
     error = outcome(check_creation(ClusterWithObject(annotations={OWNER: "shop/dev"}), secret, Creations()))
     assert (UPSERT_VARIABLE in error) == recommends_adoption

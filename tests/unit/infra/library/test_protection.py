@@ -4,7 +4,7 @@ import pulumi
 import pytest
 
 from infra import CeleryApp, Exchange, PostgreSQL, Queue, RabbitMQ, Redis, SharedVolume, Vhost, Worker
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from infra.library.protection.lifting import UNPROTECTED
 from tests.unit.conftest import PINNED, Recording, record
 

@@ -7,9 +7,9 @@ import pulumi
 import pytest
 
 from infra import Binding, Exchange, Queue, RabbitMQ, Vhost
-from infra.library.checks import SettingsError
-from infra.library.rabbitmq._operators import ClusterReference
+from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.definitions import Rights
+from infra.library.rabbitmq.operators import ClusterReference
 from infra.library.rabbitmq.users import User, UserArgs
 from tests.unit.conftest import RecordedResource, Recording, record
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from infra import Cluster, Operators, RabbitMQ, Resources
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.flows import Flow, Namespace, pods_of
 from infra.library.kubernetes.manifests import ManifestError
 from infra.library.rabbitmq.definitions import Binding, Definitions, Exchange, Queue, Rights

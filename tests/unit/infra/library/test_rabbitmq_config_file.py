@@ -5,8 +5,8 @@ from random import Random
 import pytest
 
 from infra import RabbitMQ
-from infra.library.checks import SettingsError
-from infra.library.rabbitmq._config_file import format_config
+from infra.library.engine.checks import SettingsError
+from infra.library.rabbitmq.config_file import format_config
 from tests.unit.conftest import PINNED, record
 
 

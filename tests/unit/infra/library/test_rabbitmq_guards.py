@@ -9,9 +9,9 @@ import pytest
 from pulumi.output import UNKNOWN
 
 from infra import Cluster, Exchange, Queue, RabbitMQ, Vhost
-from infra.library._changes import Change
-from infra.library.checks import SettingsError
-from infra.library.cluster import Images
+from infra.library.engine.checks import SettingsError
+from infra.library.kubernetes.changes import Change
+from infra.library.kubernetes.cluster import Images
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.topology import Topology, TopologyArgs
 from tests.unit.conftest import Recording

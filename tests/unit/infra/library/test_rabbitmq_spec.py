@@ -8,8 +8,8 @@ import pytest
 
 from infra import Cluster, RabbitMQ, Resources
 from infra.config.settings import load
-from infra.library.checks import SettingsError
-from infra.library.cluster import Images
+from infra.library.engine.checks import SettingsError
+from infra.library.kubernetes.cluster import Images
 from infra.library.kubernetes.manifests import digest
 from infra.library.rabbitmq.cluster import amqp_port
 from infra.library.rabbitmq.trust import BrokerTrust, BrokerTrustArgs

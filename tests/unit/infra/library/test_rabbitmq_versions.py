@@ -4,9 +4,9 @@ import random
 
 import pytest
 
-from infra.library.checks import SettingsError
-from infra.library.rabbitmq._versions import find_upgrade_problem, image_version
+from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.cluster import check_update
+from infra.library.rabbitmq.versions import find_upgrade_problem, image_version
 from tests.unit.conftest import Recording, run_stack
 
 DIGEST = f"@sha256:{'4' * 64}"

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from infra.library.checks import SettingsError
-from infra.library.cluster import Cluster
+from infra.library.engine.checks import SettingsError
+from infra.library.kubernetes.cluster import Cluster
 from infra.library.stores.component import Redis
 from infra.library.stores.replicated import files
 from tests.unit.conftest import RecordedResource, Recording, record

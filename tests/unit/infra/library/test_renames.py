@@ -6,16 +6,16 @@ import grpc
 import pulumi
 import pytest
 
-from infra.library import _renames
-from infra.library.checks import SettingsError
+from infra.library.engine import renames
+from infra.library.engine.checks import SettingsError
 
 
 def test_renamed_component_is_refused_if_the_state_is_unreadable(monkeypatch):
     error = grpc.RpcError()
     error.details = lambda: "timeout"
-    monkeypatch.setattr(_renames, "has_engine", lambda: True)
-    monkeypatch.setattr(_renames, "_list_deployed_urns", Mock(side_effect=error))
-    assert _renames.choose_object_name("eco2:Store", "new", None) == "new"
+    monkeypatch.setattr(renames, "has_engine", lambda: True)
+    monkeypatch.setattr(renames, "_list_deployed_urns", Mock(side_effect=error))
+    assert renames.choose_object_name("eco2:Store", "new", None) == "new"
     renamed = pulumi.ResourceOptions(aliases=[pulumi.Alias(name="old")])
     with pytest.raises(SettingsError, match=r"have the name old or new.*timeout"):
-        _renames.choose_object_name("eco2:Store", "new", renamed)
+        renames.choose_object_name("eco2:Store", "new", renamed)

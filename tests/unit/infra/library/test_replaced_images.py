@@ -7,9 +7,9 @@ from unittest.mock import AsyncMock, Mock
 import pulumi
 import pytest
 
-from infra.library import replaced_images
-from infra.library._rollback import REPLACED_IMAGES
-from infra.library.checks import SettingsError
+from infra.library.engine import replaced_images
+from infra.library.engine.checks import SettingsError
+from infra.library.engine.rollback import REPLACED_IMAGES
 
 KEY = "shop:image"
 STATE = {"web": {"type": "kubernetes:apps/v1:Deployment", "inputs": {"image": "b"}}}

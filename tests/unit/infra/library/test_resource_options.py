@@ -8,7 +8,7 @@ import pytest
 from pulumi import ResourceOptions
 
 import infra as eco2
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from tests.unit.conftest import PINNED, record
 from tests.unit.infra.library.input_examples import plain_app
 

@@ -13,7 +13,7 @@ from pulumi_kubernetes import Provider
 from pulumi_kubernetes.apiextensions import CustomResource
 
 from infra import Binding, Exchange, Policy, Queue, RabbitMQ, Vhost
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.topology import Topology, TopologyArgs
 from tests.unit.conftest import PINNED, ROOT, EchoMocks, Recording, RecordingMonitor, record

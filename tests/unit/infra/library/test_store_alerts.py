@@ -8,10 +8,10 @@ import pulumi
 import pytest
 import yaml
 
-from infra.library.cluster import Cluster
+from infra.library.kubernetes.cluster import Cluster
 from infra.library.kubernetes.flows import pods_of
-from infra.library.monitoring._alertmanager import UNDELIVERED
-from infra.library.monitoring._stores import monitor_postgres, monitor_redis
+from infra.library.monitoring.alertmanager import UNDELIVERED
+from infra.library.monitoring.stores import monitor_postgres, monitor_redis
 from tests.unit.conftest import Recording, record
 from tests.unit.infra.services.test_alert_rules import AlertCase, promtool, run_alert_case, series
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from infra import PostgreSQL, Redis
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from tests.unit.conftest import PINNED
 from tests.unit.infra.library.test_rabbitmq_guards import preview
 

@@ -10,10 +10,10 @@ import pytest
 
 from app import topology as app_topology
 from infra import Binding, Cluster, Exchange, Policy, Queue, RabbitMQ, Vhost
-from infra.library.checks import SettingsError
-from infra.library.rabbitmq._model import draw_topology
-from infra.library.rabbitmq._queue_defaults import expand_queues
+from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.definitions import Definitions
+from infra.library.rabbitmq.model import draw_topology
+from infra.library.rabbitmq.queue_defaults import expand_queues
 from infra.library.rabbitmq.topology import Topology, TopologyArgs
 from tests.certificates import Authority
 from tests.unit.conftest import PINNED, ROOT, Recording, record, stack_config

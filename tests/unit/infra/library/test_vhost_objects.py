@@ -9,12 +9,12 @@ import pulumi
 import pytest
 
 from infra import Binding, Cluster, Exchange, Queue, RabbitMQ
-from infra.library.checks import SettingsError
-from infra.library.kubernetes._api import ClusterReadError
-from infra.library.kubernetes._broker_refusals import explain_refusal
-from infra.library.rabbitmq import _deployed
-from infra.library.rabbitmq._deployed import DeployedObject, DeployedTopology
-from infra.library.rabbitmq._identity import Identity
+from infra.library.engine.checks import SettingsError
+from infra.library.kubernetes.api import ClusterReadError
+from infra.library.kubernetes.broker_refusals import explain_refusal
+from infra.library.rabbitmq import deployed
+from infra.library.rabbitmq.deployed import DeployedObject, DeployedTopology
+from infra.library.rabbitmq.identity import Identity
 from tests.unit.conftest import record
 from tests.unit.infra.library.test_vhost import shop, specs
 
@@ -79,8 +79,8 @@ def test_shared_vhost_accepts_its_tags_in_any_order() -> None:
 def test_unreadable_state_stops_only_a_program_that_shares_objects(monkeypatch, warnings) -> None:
     error = grpc.RpcError()
     error.details = lambda: "timeout"
-    monkeypatch.setattr(_deployed, "has_engine", lambda: True)
-    monkeypatch.setattr(_deployed, "read_state", AsyncMock(side_effect=error))
+    monkeypatch.setattr(deployed, "has_engine", lambda: True)
+    monkeypatch.setattr(deployed, "read_state", AsyncMock(side_effect=error))
     record(shop)
     assert "Cannot read the stack's state" in str(warnings)
     with pytest.raises(SettingsError, match="timeout"):

@@ -5,10 +5,10 @@ import re
 import pytest
 
 from infra import Binding, Cluster, Exchange, Policy, Queue, RabbitMQ
-from infra.library.checks import SettingsError
-from infra.library.rabbitmq._queue_defaults import expand_queues
-from infra.library.rabbitmq._watched_queues import select_watched_queues
+from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.definitions import Definitions
+from infra.library.rabbitmq.queue_defaults import expand_queues
+from infra.library.rabbitmq.watched_queues import select_watched_queues
 from tests.unit.conftest import Recording, record
 from tests.unit.infra.library.test_rabbitmq_guards import declare_broker
 from tests.unit.infra.library.test_rabbitmq_spec import BROKER_LABELS

@@ -8,9 +8,9 @@ import pytest
 from pulumi_kubernetes.apiextensions import CustomResource
 
 from infra import Cluster, Exchange, Operators, Queue, RabbitMQ, Vhost
-from infra.library.checks import SettingsError
-from infra.library.rabbitmq._deployed import DeployedTopology
-from infra.library.rabbitmq._identity import EXISTING_EXCHANGES, Identity, identify, list_needed, name_on_broker
+from infra.library.engine.checks import SettingsError
+from infra.library.rabbitmq.deployed import DeployedTopology
+from infra.library.rabbitmq.identity import EXISTING_EXCHANGES, Identity, identify, list_needed, name_on_broker
 from tests.unit.conftest import Recording
 from tests.unit.infra.updates import Update, deploy, preview_change
 

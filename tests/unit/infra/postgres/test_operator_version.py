@@ -10,11 +10,11 @@ import pytest
 
 from eco2._cli.doctor.operators import check_operators
 from eco2._cli.doctor.snapshot import ClusterSnapshot
-from infra.library.checks import SettingsError
-from infra.library.cluster import Images
-from infra.library.kubernetes._default_manifests import DEFAULT_MANIFESTS
-from infra.library.kubernetes._shared import SHARED
+from infra.library.engine.checks import SettingsError
+from infra.library.kubernetes.cluster import Images
+from infra.library.kubernetes.default_manifests import DEFAULT_MANIFESTS
 from infra.library.kubernetes.manifests import digest
+from infra.library.kubernetes.shared import SHARED
 from infra.library.postgres.component import PostgreSQL
 from tests.unit.cli import clusters
 from tests.unit.conftest import PINNED, POSTGRES_OPERATOR, record

@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
-from infra.library.checks import SettingsError
-from infra.library.cluster import Cluster, Images
+from infra.library.engine.checks import SettingsError
+from infra.library.kubernetes.cluster import Cluster, Images
 from infra.library.kubernetes.resources import Resources
-from infra.library.postgres._spec import major_version
-from infra.library.postgres._updates import check_restore
 from infra.library.postgres.backups import Backups, Bucket, Restore
 from infra.library.postgres.component import PostgreSQL
+from infra.library.postgres.spec import major_version
+from infra.library.postgres.updates import check_restore
 from tests.unit.conftest import PINNED, Recording, record
 
 BUCKET = Bucket(url="s3://backups/shop")

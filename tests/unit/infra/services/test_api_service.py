@@ -10,7 +10,7 @@ from infra.config.gateway import INTERNAL_ANNOTATIONS, has_internal_load_balance
 from infra.config.services import Api
 from infra.library.kubernetes.flows import Addresses, Namespace
 from infra.library.kubernetes.workload import Exposure
-from infra.services import _api_service, gateway
+from infra.services import api_service, gateway
 from infra.services.flows import API, GATEWAY, PROMETHEUS
 from tests.unit.conftest import RecordedResource, Recording, record, stack_config
 from tests.unit.infra.services.test_network import flow_table
@@ -37,7 +37,7 @@ def exposure(*, pods_end_tls: bool = False, **overlay: object) -> Exposure:
     read = []
     record(lambda: read.append(settings.read(Api)), config)
     on_aws = bool(config["eco2:awsClusterName"])
-    return _api_service.build_service_exposure(read[0], gateway.HTTP, on_aws=on_aws, pods_end_tls=pods_end_tls)
+    return api_service.build_service_exposure(read[0], gateway.HTTP, on_aws=on_aws, pods_end_tls=pods_end_tls)
 
 
 def aws_annotations(of: Recording | Exposure) -> dict[str, str]:
@@ -118,7 +118,7 @@ def test_settings_and_policy_agree_on_internal_load_balancers(
     record(lambda: read.append(settings.read(Api)), config)
     assert has_internal_load_balancer(read[0], on_aws=on_aws) == is_internal
 
-    exposed = _api_service.build_service_exposure(read[0], gateway.HTTP, on_aws=on_aws)
+    exposed = api_service.build_service_exposure(read[0], gateway.HTTP, on_aws=on_aws)
     balanced = changed(annotated(dict(exposed.annotations)), RANGES, [])
     balanced = changed(balanced, "spec.loadBalancerClass", exposed.load_balancer_class)
     cloud = [resource for resource in as_stack(prod).resources if on_aws and resource.type.startswith("aws:")]

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from infra.config import settings
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from infra.services.aws.cloud import cloud
 from tests.unit.conftest import ROOT, STORES, TEMPLATE_VERSION, RecordedResource, Recording, record, stack_config
 

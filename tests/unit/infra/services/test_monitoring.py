@@ -5,10 +5,10 @@ from typing import Any
 
 import pytest
 
-from infra.library.kubernetes._releases import Certificate, MetricsEndpoint
+from infra.library.kubernetes.releases import Certificate, MetricsEndpoint
 from infra.library.monitoring.operator import DEFINITIONS
 from infra.library.monitoring.targets import TIMEOUT_SECONDS
-from infra.library.rabbitmq._operators import DEFAULT_RELEASES
+from infra.library.rabbitmq.operators import DEFAULT_RELEASES
 from infra.services.monitoring.targets import REDIS, Targets, TargetsArgs, targets
 from tests.unit.conftest import Recording, record
 from tests.unit.infra.services.test_pods import SERVICES

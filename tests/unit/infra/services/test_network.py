@@ -10,7 +10,7 @@ from infra.config.gateway import Gateway
 from infra.config.keys import Key
 from infra.config.network import Network, cidrs
 from infra.config.services import Model, Tracing
-from infra.library.checks import SettingsError
+from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.flows import (
     DNS,
     EVERY_NAMESPACE,

@@ -1,0 +1,1 @@
+"""What deals with Pulumi's engine: Outputs, the checks of arguments, errors, and the stack's state."""

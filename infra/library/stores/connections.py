@@ -1,0 +1,98 @@
+"""The base class through which ``PostgreSQL`` and ``Redis`` give apps their variables and network access."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from string import Formatter
+from urllib.parse import quote
+
+import pulumi
+from pulumi_kubernetes.networking.v1 import NetworkPolicy
+
+from ..engine.checks import SettingsError
+from ..engine.inputs import accepts_inputs, derive
+from ..kubernetes.children import name_child
+from ..kubernetes.flows import Flow, Peer, Pods
+from ..kubernetes.labels import metadata_of
+from ..kubernetes.names import to_label_value, unique_name
+from ..kubernetes.network import COMPONENT, policy_spec
+
+
+class Store(pulumi.ComponentResource):
+    """A server that apps reach with a password."""
+
+    namespace: pulumi.Input[str]
+    password: pulumi.Output[str]
+    _url: str
+    """The template of its URL."""
+    _fields: Mapping[str, pulumi.Input[str]]
+    """The fields of templates, except the password."""
+    _servers: Mapping[Pods, int]
+    """The pods that clients connect to, and their ports."""
+    _databases: Sequence[pulumi.Resource] = ()
+    """The Kubernetes objects whose data an app's migration changes."""
+    _has_policies: bool = True
+    """False if the namespace's owner manages the NetworkPolicies. A pod's first policy blocks all other clients."""
+
+    @accepts_inputs
+    def format(self, template: str) -> "Variable":
+        """Returns a value for the ``uses`` argument of ``CeleryApp``, with this store's connection details filled in.
+
+        ``PostgreSQL`` has the fields ``{host}``, ``{port}``, ``{user}``, ``{password}`` and ``{database}``. ``Redis``
+        has ``{host}``, ``{port}`` and ``{password}``. With ``high_availability``, ``Redis`` has ``{sentinels}``
+        (``host:port`` pairs, separated by commas), ``{primary_name}`` and ``{password}`` instead. For a resource of
+        your own, the result's ``value()`` is a secret Output.
+
+        Args:
+            template: A string with fields in braces, such as ``"{host}:{port}"``. If it contains ``://``, the password
+                is percent-encoded.
+        """
+        known = [*self._fields, "password"]
+        if unknown := [name for name in _list_template_fields(template) if name not in known]:
+            listed = ", ".join(f"{{{name}}}" for name in known)
+            raise SettingsError(f"The template has the unknown field {{{unknown[0]}}}: use {listed}.")
+        return Variable(self, template)
+
+    def _as_env_variable(self) -> "Variable":
+        return self.format(self._url)
+
+    def _list_flows_from_client(self, client: Peer) -> list[Flow]:
+        return [Flow(client, pods, (port,)) for pods, port in self._servers.items()]
+
+    def _allow_app_connections(
+        self, name: str, namespace: pulumi.Input[str], flows: Sequence[Flow], opts: pulumi.ResourceOptions
+    ) -> list[pulumi.Resource]:
+        """Allows the app ``name`` in ``namespace`` to connect. Returns the resources that its pods must wait for."""
+        after = pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(depends_on=[self]))
+        needed: list[pulumi.Resource] = [self]
+        for pods in self._servers if self._has_policies else ():
+            policy_name = derive(unique_name, pods.name, namespace, name)
+            metadata = metadata_of(policy_name, self.namespace, to_label_value(name), COMPONENT)
+            spec = policy_spec(pods, flows)
+            usual = derive("{}-{}".format, self.namespace, policy_name)
+            named = name_child(usual, f"{name}.{pods.name}.{self._servers[pods]}", after)
+            needed.append(NetworkPolicy(*named, metadata=metadata, spec=spec))
+        return needed
+
+
+@dataclass(frozen=True)
+class Variable:
+    """The value of an environment variable that contains a store's connection details."""
+
+    store: Store
+    template: str
+
+    def value(self) -> pulumi.Output[str]:
+        """Returns the filled template, as a secret."""
+        return pulumi.Output.secret(derive(self._fill_template, self.store.password, self.store._fields))
+
+    def _fill_template(self, password: str, fields: Mapping[str, str]) -> str:
+        is_url = "://" in self.template
+        return self.template.format(**fields, password=quote(password, safe="") if is_url else password)
+
+
+def _list_template_fields(template: str) -> list[str]:
+    """Returns the template's field names. The error omits the template, which may contain a password."""
+    try:
+        return [name for _, name, _, _ in Formatter().parse(template) if name is not None]
+    except (TypeError, ValueError):
+        raise SettingsError('A template must be a string such as "{host}:{port}", with other braces doubled.') from None

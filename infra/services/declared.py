@@ -1,0 +1,31 @@
+"""Looks up the services that app/topology.py declares."""
+
+from ..application import topology
+from . import namespaces
+
+BY_NAME = {service.name: service for service in topology.ALL_SERVICES}
+
+
+def module_arguments(name: str) -> tuple[str, ...]:
+    """Returns the words after ``python -m`` in a service's command."""
+    return BY_NAME[name].command[2:]
+
+
+def is_in_mesh(service: topology.Service) -> bool:
+    """Returns whether the service's pods get a sidecar if the stack uses Istio.
+
+    A sidecar would keep a Job from finishing. Character may require mutual TLS, so its clients need a sidecar even if
+    their namespace is outside the mesh.
+    """
+    if service.is_job:
+        return False
+    return service.namespace in namespaces.APP or topology.Server.CHARACTER in service.uses
+
+
+def build_mesh_labels(name: str, namespace: str, *, has_mesh: bool) -> dict[str, str]:
+    """Returns the pod labels that ask for a sidecar.
+
+    A namespace's label affects only new pods. This one changes the pod template, so switching Istio restarts the pods.
+    """
+    is_member = namespace in namespaces.APP or (name in BY_NAME and is_in_mesh(BY_NAME[name]))
+    return {"sidecar.istio.io/inject": "true"} if has_mesh and is_member else {}
