@@ -16,6 +16,9 @@ settings.register_profile("untimed", deadline=None, suppress_health_check=[Healt
 settings.load_profile("untimed")
 
 
+pytest.register_assert_rewrite("tests.common.app", "tests.common.cli", "tests.common.infra", "tests.common.policies")
+
+
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--rabbitmq", choices=BROKER_BY_SERIES, help="the RabbitMQ series of container and cluster tests")
 

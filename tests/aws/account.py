@@ -11,7 +11,7 @@ import pytest
 
 from tests.aws.sandbox import PORT, REGION, Sandbox
 from tests.aws.translation import Json
-from tests.unit.conftest import ROOT, read_config
+from tests.common.stacks import ROOT, read_config
 
 _PYTHON = ROOT / ".venv-ministack" / "bin" / "python"
 _EMULATOR = (_PYTHON, "-I", Path(__file__).with_name("emulator.py"))

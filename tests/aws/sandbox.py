@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.conftest import read_config
+from tests.common.stacks import read_config
 
 REGION = read_config("Pulumi.prod.yaml")["aws:region"]
 PORT = 4566

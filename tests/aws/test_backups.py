@@ -6,10 +6,11 @@ import pytest
 
 from tests.aws.account import UNSUPPORTED_ATTRIBUTES, Account
 from tests.aws.opentofu import OpenTofu
+from tests.aws.permissions import POLICY, denied_calls, retagged
 from tests.aws.sandbox import PORT, Sandbox
-from tests.aws.test_lifecycle import POLICY, denied_calls, retagged
 from tests.aws.translation import module, prod
-from tests.unit.conftest import AWS_BACKUPS, RecordedResource
+from tests.common.recording import RecordedResource
+from tests.common.stacks import AWS_BACKUPS
 
 pytestmark = pytest.mark.long
 

@@ -1,21 +1,18 @@
 """Terraform's AWS provider creates, updates and destroys prod's AWS resources, with both stores, in an emulator."""
 
 import json
-from collections.abc import Iterable
-from dataclasses import dataclass, replace
-from fnmatch import fnmatchcase
+from dataclasses import dataclass
 
 import pytest
 
 from tests.aws.account import CLUSTER, UNSUPPORTED_ATTRIBUTES, Account
 from tests.aws.opentofu import OpenTofu
+from tests.aws.permissions import POLICY, denied_calls, retagged
 from tests.aws.sandbox import Sandbox
 from tests.aws.translation import Json, module, prod
-from tests.unit.conftest import ROOT, STORES, RecordedResource
+from tests.common.stacks import STORES
 
 pytestmark = pytest.mark.long
-
-POLICY = ROOT / "infra" / "services" / "aws" / "permissions.json"
 UPDATE = {
     "awsDataInstanceType": "m7i.xlarge",
     "awsDataDiskGib": 80,
@@ -82,14 +79,6 @@ def resource_counts(account: Account) -> dict[str, int]:
     }
 
 
-def retagged(resource: RecordedResource) -> RecordedResource:
-    """Removes one tag and adds another, as a new release might."""
-    if "tags" not in resource.inputs:
-        return resource
-    tags = {key: value for key, value in resource.inputs["tags"].items() if key != "managed-by"}
-    return replace(resource, inputs=resource.inputs | {"tags": tags | {"release": "next"}})
-
-
 @pytest.fixture(scope="module")
 def lifecycle(sandbox: Sandbox) -> Lifecycle:
     """Runs the lifecycle once for all tests. It takes minutes, mostly while the provider waits for the stores."""
@@ -121,14 +110,6 @@ def lifecycle(sandbox: Sandbox) -> Lifecycle:
         ],
         calls=tofu.calls(),
     )
-
-
-def denied_calls(calls: Iterable[str], statements: list[Json]) -> list[str]:
-    """Returns the calls whose action no statement allows. Resources and conditions are not checked."""
-    listed = [statement["Action"] for statement in statements if statement["Effect"] == "Allow"]
-    allowed = [action for entry in listed for action in ([entry] if isinstance(entry, str) else entry)]
-    actions = {f"{service.lower()}:{name}" for service, name in (call.split("/") for call in calls)}
-    return sorted(action for action in actions if not any(fnmatchcase(action, pattern) for pattern in allowed))
 
 
 def test_resources_are_created_without_drift(lifecycle: Lifecycle) -> None:

@@ -13,7 +13,7 @@ from tests.aws.account import UNSUPPORTED_ATTRIBUTES, Account
 from tests.aws.opentofu import OpenTofu
 from tests.aws.sandbox import Sandbox
 from tests.aws.translation import Json, module, prod
-from tests.unit.conftest import AWS_BACKUPS, STORES, read_config
+from tests.common.stacks import AWS_BACKUPS, STORES, read_config
 
 pytestmark = pytest.mark.long
 

@@ -9,7 +9,7 @@ import pytest
 from tests.aws.opentofu import OpenTofu
 from tests.aws.sandbox import Sandbox
 from tests.aws.translation import Json, module, prod
-from tests.unit.conftest import AWS_BACKUPS, STORES
+from tests.common.stacks import AWS_BACKUPS, STORES
 
 VARIANTS: dict[str, dict[str, Any]] = {
     "plain": {},

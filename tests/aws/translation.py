@@ -11,7 +11,8 @@ from unittest.mock import patch
 
 from pulumi.runtime.mocks import MockResourceArgs
 
-from tests.unit.conftest import EchoMocks, RecordedResource, run_stack
+from tests.common.recording import EchoMocks, RecordedResource
+from tests.common.stacks import run_stack
 
 Json = dict[str, Any]
 

@@ -7,7 +7,7 @@ from tempfile import TemporaryDirectory
 
 from eco2._base.console import say
 from infra import RabbitMQ, Vhost
-from tests.unit.conftest import record
+from tests.common.recording import record
 
 
 def measure(file: Path, count: int) -> float:

@@ -13,8 +13,8 @@ import yaml
 from infra.library.monitoring.rules import build_rule_groups
 from infra.library.monitoring.targets import INTERVAL_SECONDS
 from infra.services.monitoring.alerts import MODEL
+from tests.common.infra.alert_cases import PROMTOOL
 from tests.containers.support.local_services import LocalService
-from tests.unit.infra.services.test_alert_rules import PROMTOOL
 
 Scrape = dict[str, str]
 """The value of each series at one time."""

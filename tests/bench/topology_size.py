@@ -9,7 +9,7 @@ from multiprocessing import get_context
 from eco2._routing.findings import group_problems, list_problems
 from policies.resources import Resource, Stack
 from policies.topology.vhosts import read_topologies
-from tests.unit.policies.topologies import analyze, binding, exchange, plain, policy, queue
+from tests.common.policies.topologies import analyze, binding, exchange, plain, policy, queue
 
 HIGHEST_RATIO = 15
 MOST_SECONDS = 1

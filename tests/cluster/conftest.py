@@ -2,9 +2,8 @@
 
 import os
 import subprocess
-import sys
 import uuid
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
@@ -13,7 +12,6 @@ import pytest
 
 from eco2._base.paths import Checkout, read_environment
 from lab.builder.images import NEXT_SERIES, SERIES_VARIABLE, get_selected_series
-from lab.chaos.command import HIGH_AVAILABILITY
 from lab.clients.database import find_instance_pods, run_query
 from lab.clients.rewards import RewardRows
 from lab.clients.shell import Shell
@@ -23,24 +21,15 @@ from tests.cluster.brokers import connect_broker
 from tests.cluster.clients import Stack
 from tests.cluster.docs_reader import DocsReader, create_docs_reader
 from tests.cluster.environment import lab_stack
+from tests.cluster.lab_settings import GROWTH, LAB, MOVE, settings_for
 from tests.cluster.monitoring import Prometheus
 from tests.cluster.outages import Lab
-from tests.cluster.profiles import SETUP_OPERATOR, profiles_of
+from tests.cluster.profiles import profiles_of
 from tests.cluster.workloads import BEAT
 from tests.common.broker_series import require_next_broker
 from tests.common.brokers import quick_retries
 from tests.common.clients import ROOT, Broker, ModelControl, Scans
-from tests.common.collector import SETTINGS as TRACING
 
-LAB = [sys.executable, "-m", "eco2"]
-GROWTH = "test_growth.py"
-"""This file starts with one broker and leaves three."""
-ALERTING = "test_alerting.py"
-"""This file adds receivers to the stack in its own update, so the nodes need the Alertmanager image."""
-MOVE = "test_move.py"
-"""This file starts with single stores and leaves a stack with ``HIGH_AVAILABILITY``."""
-OPERATOR_UPGRADE = "test_topology_operator.py"
-"""This file starts with the default topology operator."""
 FIRST = (GROWTH, MOVE, "test_recovery.py")
 """These files create the state that the other tests start from."""
 LAST = (
@@ -120,18 +109,6 @@ def has_replicated_stores() -> bool:
         record is not None and CONTROL in record.node_processes() and Checkout.locate_current().environment.exists()
     )
     return answers and bool(find_instance_pods(Shell(read_environment())))
-
-
-def settings_for(stack: str, files: Collection[str], is_high: bool) -> dict[str, str]:
-    """Returns the stack settings that the tests in these files need."""
-    return {
-        # Prod runs without tracing, so that both configurations are tested.
-        **(TRACING if stack == "dev" else {}),
-        **(SETUP_OPERATOR if stack == "prod" and OPERATOR_UPGRADE not in files else {}),
-        **({"rabbitmqReplicas": "1"} if GROWTH in files else {}),
-        **({"alertmanagerImage": "alertmanager"} if ALERTING in files else {}),
-        **(HIGH_AVAILABILITY if is_high and MOVE not in files else {}),
-    }
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -6,9 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.test_example import Shop
-from tests.cluster.test_ownership import ADOPT
-from tests.cluster.test_several_stacks import PROGRAM, App
+from tests.cluster.app_stacks import ADOPT, PROGRAM, App
+from tests.cluster.shop import Shop
 from tests.common.clients import wait_for
 from tests.common.package import UvTool, build_wheel
 

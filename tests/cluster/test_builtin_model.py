@@ -3,10 +3,10 @@
 import pytest
 
 from lab.clients.shell import Shell
+from tests.cluster.lab_settings import run_lab
 from tests.cluster.monitoring import Prometheus
 from tests.cluster.outages import Lab
 from tests.cluster.reachability import running_pods
-from tests.cluster.test_kafka import run_lab
 from tests.common.clients import ROOT, Json, Scans, wait_for
 from tests.common.collector import SETTINGS as TRACING
 

@@ -3,24 +3,20 @@
 import json
 import math
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
-from functools import cached_property
-from pathlib import Path
 
 import httpx
 import pytest
 import yaml
 
-from eco2._base.paths import Checkout, read_environment
 from lab.clients.brokers import run_rabbitmqctl
 from lab.clients.processes import find_processes, kill_in, kill_processes
-from lab.clients.shell import Shell
 from tests.certificates import Authority
 from tests.cluster.clients import Stack, keep_library_settings
 from tests.cluster.monitoring import Prometheus
-from tests.common.clients import ROOT, Json, wait_for
+from tests.cluster.shop import Shop, assert_each_feature_works
+from tests.common.clients import wait_for
 from tests.common.package import UvTool, build_wheel
 
 pytestmark = pytest.mark.long
@@ -31,14 +27,6 @@ DEAD_LETTERS = "kubectl -n shop exec deploy/shop-worker-default -- python /etc/e
 SEND_AGAIN = (
     "kubectl -n shop exec deploy/shop-worker-default -- python /etc/eco2-celery dead-letters celery --send-to celery"
 )
-ANSWERS = {
-    "delay": "5",
-    "retry": "order 42 was charged at attempt 3",
-    "chain": "10",
-    "chord": "90",
-    "queue reports": "1",
-}
-"""The output of app/demo.py, except for the countdown."""
 REPORTS, REPORT_SECONDS = 4, 15
 """Twice the single worker's concurrency, and long enough that the tasks are running when a fault occurs."""
 DELAYED = 5
@@ -90,50 +78,6 @@ for name, broker in {"stock": shared, "vault": secure}.items():
 '''
 
 
-@dataclass
-class Shop:
-    """The example project, with its lab running."""
-
-    package: UvTool
-    output: str = ""
-    """The output of the last ``eco2 up``."""
-
-    @property
-    def folder(self) -> Path:
-        return self.package.folder / "shop"
-
-    @cached_property
-    def shell(self) -> Shell:
-        return Shell(read_environment(Checkout(ROOT, called_in=self.folder)))
-
-    def run_shell(self, command: str) -> str:
-        return self.package.run_shell(command, "shop").stdout
-
-    def up(self, *options: str) -> None:
-        self.output = self.run_shell(" ".join(["eco2 up", *options]))
-
-    def edit(self, file: str, change: Callable[[str], str]) -> None:
-        path = self.folder / file
-        path.write_text(change(path.read_text()))
-
-    def python(self, *arguments: str) -> str:
-        """Runs Python code in a worker of the queue ``celery``."""
-        return self.shell.kubectl("exec", "-n=shop", "deployment/shop-worker-default", "--", "python", *arguments)
-
-    def value(self, expression: str) -> Json:
-        found: Json = json.loads(self.python("-c", f"from app.tasks import *; print(json.dumps({expression}))"))
-        return found
-
-    def workers(self, part: str) -> list[Json]:
-        return self.shell.list_pods("shop", f"shop-worker-{part}")
-
-    def log(self, pod: Json) -> str:
-        return self.shell.kubectl("logs", "-n=shop", pod["metadata"]["name"])
-
-    def brokers(self) -> list[Json]:
-        return self.shell.list_pods("mq", "rabbitmq")
-
-
 @pytest.fixture(scope="module")
 def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
     """Deploys the example in a new lab, which replaces the lab of the other tests."""
@@ -146,14 +90,6 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
         yield shop
     finally:
         shop.package.run_shell("eco2 down")
-
-
-def assert_each_feature_works(printed: str) -> None:
-    answers = dict(line.split(": ") for line in printed.splitlines())
-    countdown = re.fullmatch(r"9 after (\S+) s", answers.pop("countdown"))
-    assert answers == ANSWERS
-    assert countdown, printed
-    assert float(countdown[1]) >= 3
 
 
 def test_commands_printed_by_up_exercise_celery_features(shop: Shop) -> None:

@@ -21,7 +21,7 @@ import httpx
 import pytest
 
 from tests.cluster.monitoring import Prometheus
-from tests.cluster.test_example import Shop
+from tests.cluster.shop import Shop
 from tests.cluster.traefik_client import AUTHORITY, traefik_client
 from tests.common import manual
 from tests.common.clients import wait_for

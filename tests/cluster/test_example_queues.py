@@ -8,7 +8,7 @@ import httpx
 import pytest
 
 from lab.clients.apis import open_management_client
-from tests.cluster.test_example import Shop
+from tests.cluster.shop import Shop
 from tests.common.clients import ROOT, Broker, Json, wait_for
 from tests.common.manual import commands_in
 from tests.common.package import UvTool, build_wheel

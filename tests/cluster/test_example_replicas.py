@@ -10,7 +10,7 @@ import pytest
 
 from infra.library.celery.vhost import dead_letter_queue
 from lab.clients.brokers import run_rabbitmqctl
-from tests.cluster.test_example import Shop, assert_each_feature_works
+from tests.cluster.shop import Shop, assert_each_feature_works
 from tests.common.clients import Json, wait_for
 from tests.common.package import UvTool, build_wheel
 

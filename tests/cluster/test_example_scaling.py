@@ -20,7 +20,7 @@ from lab.kubernetes.image_store import ImageStore
 from lab.lifecycle import build_own_image
 from tests.cluster.clients import Stack
 from tests.cluster.scaling import Autoscaled, deliveries, install_autoscalers
-from tests.cluster.test_example import assert_each_feature_works
+from tests.cluster.shop import assert_each_feature_works
 from tests.common.clients import ROOT, Json, wait_for
 
 pytestmark = [pytest.mark.long, pytest.mark.high_availability]

@@ -17,7 +17,7 @@ import pytest
 from lab.kubernetes.nodes import REGISTRY
 from tests.cluster.new_user import LAB_FLAGS, ManifestServer, create_new_user, empty_lab, shared_folder
 from tests.cluster.second_cluster import second_cluster
-from tests.cluster.test_example import assert_each_feature_works
+from tests.cluster.shop import assert_each_feature_works
 from tests.common.clients import wait_for
 from tests.common.package import UvTool, build_wheel
 from tests.common.stack_commands import ON_CLUSTER

@@ -1,7 +1,6 @@
 """With Kafka, no event is lost and no reward is granted twice when its components or PostgreSQL's nodes fail."""
 
 import json
-import subprocess
 import sys
 import time
 import uuid
@@ -15,10 +14,11 @@ from lab.clients import database
 from lab.clients.processes import find_cgroup_processes, kill_processes
 from lab.clients.rewards import Pair, RewardRows
 from lab.clients.shell import Shell
+from tests.cluster.lab_settings import run_lab
 from tests.cluster.outages import Lab
 from tests.cluster.profiles import PROD_OPTIONS
 from tests.common import manual, topics
-from tests.common.clients import ROOT, ModelControl, Scans, wait_for
+from tests.common.clients import ModelControl, Scans, wait_for
 from tests.common.collector import SETTINGS as TRACING
 from tests.common.rewards import CAN, assert_all_granted_once, assert_every_event_once, submit
 
@@ -54,10 +54,6 @@ def kafka_enabled(lab: Lab, pytestconfig: pytest.Config) -> Iterator[None]:
         run_lab(*DOCUMENTED_COMMAND.split()[3:], *stack, "--set=unprotect=kafka")
         run_lab("up", *stack)
         lab.wait_until_healthy()
-
-
-def run_lab(*words: str) -> None:
-    subprocess.run([sys.executable, "-m", "eco2", *words], cwd=ROOT, check=True)
 
 
 def published(shell: Shell, rows: RewardRows) -> list[Pair]:

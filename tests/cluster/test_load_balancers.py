@@ -10,8 +10,8 @@ from dataclasses import replace
 import pytest
 
 from tests.cluster.load_balancers import HealthRequest, alb_request, gke_request, is_served_by_gke
-from tests.cluster.test_example import Shop
-from tests.cluster.test_routes import wait_for_status
+from tests.cluster.route_status import wait_for_status
+from tests.cluster.shop import Shop
 from tests.common.clients import Json
 from tests.common.package import UvTool, build_wheel
 from tests.common.releases import RELEASES

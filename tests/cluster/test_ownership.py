@@ -11,6 +11,7 @@ import pytest
 import yaml
 
 from lab.clients.shell import Shell
+from tests.cluster.app_stacks import ADOPT
 from tests.cluster.clients import Stack
 from tests.cluster.second_cluster import second_cluster
 from tests.common.clients import ROOT
@@ -48,7 +49,6 @@ def server(after=None, port=8000, path="", command=None, **more):
     )
     Workload("server", args, pulumi.ResourceOptions(depends_on=after))
 """
-ADOPT = "PULUMI_K8S_UPSERT_EXISTING_OBJECTS=true"
 
 
 @dataclass

@@ -12,7 +12,7 @@ import pytest
 
 from lab.clients.apis import open_management_client
 from tests.cluster.operator_project import Project, project_in_new_lab
-from tests.cluster.test_vhost_changes import IMAGES, edit
+from tests.cluster.program_edits import IMAGES, edit
 from tests.common.clients import ROOT, Broker, wait_for
 
 pytestmark = pytest.mark.long

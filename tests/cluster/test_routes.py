@@ -4,11 +4,11 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
-import httpx
 import pytest
 
 from tests.certificates import Authority
-from tests.cluster.test_example import Shop
+from tests.cluster.route_status import wait_for_status
+from tests.cluster.shop import Shop
 from tests.cluster.traefik_client import AUTHORITY, traefik_client
 from tests.common.clients import wait_for
 from tests.common.package import UvTool, build_wheel
@@ -60,19 +60,6 @@ def deploy(shop: Shop, web: str = "", flower: str = "") -> None:
 
 def expose(shop: Shop, *, web: str, flower: str, clients: list[str] | None) -> None:
     deploy(shop, f"host={WEB!r}, route={web}, {clients=}", f"host={FLOWER!r}, route={flower}, {clients=}")
-
-
-def wait_for_status(shop: Shop, url: str, status: int, authority: Path | None = None, **options) -> httpx.Response:
-    """Repeats a request, because Traefik and the NetworkPolicies follow an update with a delay."""
-    with traefik_client(httpx.URL(url).host, authority or shop.folder / AUTHORITY) as http:
-
-        def request() -> httpx.Response:
-            response = http.get(url, **options)
-            if response.status_code != status:
-                raise httpx.HTTPError(f"{response.status_code}: {response.text[:200]}")
-            return response
-
-        return wait_for(f"status {status} from {url}", request, 120, every_seconds=1)
 
 
 def assert_both_serve_https(shop: Shop, flower_authority: Path | None = None) -> None:

@@ -11,7 +11,7 @@ from app import topology
 from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT
 from lab.clients.shell import Shell
 from tests.cluster.clients import Stack
-from tests.cluster.conftest import LAB, settings_for
+from tests.cluster.lab_settings import LAB, settings_for
 from tests.cluster.monitoring import Prometheus
 from tests.cluster.outages import Lab
 from tests.common.clients import ROOT, wait_for

@@ -12,8 +12,9 @@ import pytest
 
 from lab.clients.apis import open_management_client
 from tests.cluster.operator_project import Project, project_in_new_lab
+from tests.cluster.program_edits import IMAGES, edit
 from tests.common.clients import Broker, wait_for
-from tests.preview.test_shared_objects import WITH_DUPLICATES
+from tests.preview.shared_objects import WITH_DUPLICATES
 
 pytestmark = pytest.mark.long
 
@@ -34,11 +35,6 @@ MOVED = """
 jobs = Queue(name="jobs", bindings={"work": ["jobs"]})
 Vhost("jobs", broker=broker, vhost="legacy", create_vhost=False, exchanges=[Exchange(name="work")], queues=[jobs])
 """
-IMAGES = {
-    "rabbitmqImage": "rabbitmq",
-    "clusterOperatorImage": "cluster-operator",
-    "topologyOperatorImage": "topology-operator",
-}
 UP = "pulumi up --yes --skip-preview"
 CTL = "kubectl -n mq exec mq-server-0 -c rabbitmq -- rabbitmqctl"
 LOGIN = ("by-hand", "an-unreal-password")
@@ -92,12 +88,6 @@ def fill_broker(management: httpx.Client) -> None:
     management.post("/api/bindings/shop/e/events/q/mails", json={"routing_key": "by.hand"}).raise_for_status()
     for body in BODIES:
         Broker(management, "shop").publish("events", "order.paid", body)
-
-
-def edit(project: Project, old: str, new: str) -> None:
-    file = project.folder / "stacks" / "__main__.py"
-    assert old in file.read_text()
-    file.write_text(file.read_text().replace(old, new, 1))
 
 
 def list_bindings(management: httpx.Client) -> set[tuple[str, str, str]]:

@@ -13,7 +13,7 @@ from app.gateway.public import HTTP_PORT
 from tests.common.clients import Scans
 from tests.common.raw_http import raw_connection
 from tests.containers.support.application import API, AUTHZ, Application
-from tests.containers.test_gateway import configuration
+from tests.containers.support.gateway import configuration
 
 SECOND = "gateway-2"
 FOREIGN = "rebound.example:8000"

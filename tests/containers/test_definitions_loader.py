@@ -16,10 +16,10 @@ from eco2._cli.check.inputs import check_inputs
 from eco2._routing.causes import Cause
 from eco2._routing.series import parse_series
 from lab.builder.images import get_selected_series
+from tests.common.cli.samples import SOUND
 from tests.containers.support.definitions_loader import LoadingBroker
 from tests.containers.support.load_verdicts import Verdict
 from tests.containers.support.random_definitions import ADDITIONS, BASE, build_document, generate_file
-from tests.unit.cli.check.samples import SOUND
 
 BATCH = 250
 VALID = json.dumps(build_document(*ADDITIONS)).encode()

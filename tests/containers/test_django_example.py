@@ -9,9 +9,10 @@ import pytest
 
 from infra.library.kubernetes.probes import METRICS
 from tests.common.clients import ROOT, wait_for
+from tests.common.recording import record
+from tests.common.stacks import UNSET
 from tests.common.word_count import submit, wait_for_count, web_client
 from tests.containers.support.pods import Pods, running_pods
-from tests.unit.conftest import UNSET, record
 
 pytestmark = [pytest.mark.long, pytest.mark.privileged]
 

@@ -1,10 +1,7 @@
 """The gateway's token checks: whom it admits, under which user ID, and how it handles unavailable dependencies."""
 
 import json
-import os
 import statistics
-import subprocess
-import sys
 import time
 import uuid
 from collections.abc import Callable, Iterator
@@ -19,13 +16,14 @@ import pytest
 from app.gateway.bootstrap import DRAIN_SECONDS
 from app.gateway.public import ANSWER_SECONDS, HEAD_KILOBYTES
 from app.state.record import task_key
-from tests.common.clients import ROOT, ModelControl, Scans, wait_for
+from tests.common.clients import ModelControl, Scans, wait_for
 from tests.common.collector import Collector
 from tests.common.issuer import AUDIENCE, Issuer, Key
 from tests.common.processes import frozen
 from tests.common.raw_http import raw_connection
 from tests.common.rewards import CAN
 from tests.containers.support.application import API, AUTHZ, GATEWAY, WORKER, Application
+from tests.containers.support.gateway import configuration
 
 CHECKING = "gateway-2"
 """The gateway that checks tokens. It runs next to the default one, which trusts X-User-ID."""
@@ -53,14 +51,6 @@ BAD_TOKENS: dict[str, Callable[[Issuer], str]] = {
     ),
     "no token": lambda issuer: "minji",
 }
-
-
-def configuration(**settings: str) -> str:
-    """Returns the gateway configuration that `make run` would generate."""
-    result = subprocess.run(
-        [sys.executable, "-m", "app.gateway"], cwd=ROOT, env=os.environ | settings, capture_output=True, check=True
-    )
-    return result.stdout.decode()
 
 
 @pytest.fixture(scope="module")

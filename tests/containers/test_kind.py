@@ -19,9 +19,9 @@ from eco2._cli.images import building
 from eco2._cli.images.local import detect_local_cluster
 from eco2._cli.stack import Stack
 from lab.builder import conda
+from tests.common.cli import clusters
 from tests.common.clients import wait_for
 from tests.containers.support.docker_engine import Docker, empty_docker
-from tests.unit.cli import clusters
 
 pytestmark = [pytest.mark.privileged, pytest.mark.long]
 

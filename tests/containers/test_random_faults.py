@@ -41,7 +41,7 @@ from app.state.record import (
 from app.state.scans import NewScan, ScanStore
 from app.steps.base_tasks import StepTask
 from app.steps.running import StepFailed, StepOutcome
-from tests.unit.app.brokers import FakeBroker, work
+from tests.common.app.brokers import FakeBroker, work
 
 TTL_SECONDS = 3600
 MAX_FAULTS = 6

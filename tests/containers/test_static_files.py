@@ -9,9 +9,9 @@ import pytest
 
 from infra import SharedVolume, Web
 from tests.common.clients import ROOT
+from tests.common.infra.celery_app import app
+from tests.common.recording import record
 from tests.containers.support.pods import Pods
-from tests.unit.conftest import record
-from tests.unit.infra.library.test_celery_app import app
 
 pytestmark = [pytest.mark.long, pytest.mark.privileged]
 

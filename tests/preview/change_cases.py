@@ -23,7 +23,7 @@ from infra.services import stack
 from infra.services.aws.cloud import cloud
 from infra.services.broker import declare_broker, declare_messaging
 from infra.services.kafka.strimzi import Strimzi, StrimziArgs
-from tests.unit.conftest import PINNED, UNSET, stack_config
+from tests.common.stacks import PINNED, UNSET, stack_config
 
 Arguments = Mapping[str, Any]
 

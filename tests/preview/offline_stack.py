@@ -16,7 +16,7 @@ from docs._generators.effects import COMPONENTS, SETTINGS
 from eco2._base.paths import Checkout
 from eco2._cli.preview.planning import ensure_pulumi_programs, scratch_checkout
 from eco2._engine.workspace import Workspace
-from tests.unit.conftest import ROOT, read_config
+from tests.common.stacks import ROOT, read_config
 
 Json = dict[str, Any]
 EFFECTS = {**COMPONENTS, "settings": SETTINGS}

@@ -14,7 +14,7 @@ from eco2._cli.preview.planning import (
 )
 from eco2._engine.workspace import Workspace
 from eco2._project.stack_file import read_stack_file
-from tests.preview.test_preview import POLICY_PACK, ROOT
+from tests.preview.projects import POLICY_PACK, ROOT
 
 pytestmark = pytest.mark.long
 

@@ -12,12 +12,11 @@ from infra.library.engine.data_resources import holds_data
 from infra.library.kubernetes.changes import get_value_at_path
 from tests.certificates import Authority
 from tests.common.releases import Release
+from tests.common.stacks import ROOT
 from tests.preview.change_cases import CASES, DELETION, Case
 from tests.preview.offline_stack import EFFECTS, ONLY_WARN, UP, Json, OfflineStack, offline_stack
-from tests.unit.conftest import ROOT
+from tests.preview.projects import WITHOUT_CHECKS
 
-WITHOUT_CHECKS = Release("5c7961f6d1f8e272787d49eb48b86ce8cb684734")
-"""The last release whose state records neither locations nor requested volumes."""
 RELEASED_OWNERS = EFFECTS.keys() - {"Vhost", "Queue", "Exchange"}
 NUMBER_HOOKS = """
 import itertools

@@ -1,35 +1,17 @@
 """Runs `eco2 preview --base` with the real engine on typical pull requests."""
 
 import re
-import shutil
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 import yaml
 
-from eco2._base.paths import Checkout
 from eco2._cli.preview.report import Section
-from eco2._project import project, requirements
-from tests.common.clients import ROOT
 from tests.common.manual import readme_session
 from tests.common.package import UvTool, build_wheel
+from tests.preview.projects import PROD, PROGRAM, REPORTS_WORKER, create_checkout, create_repository
 from tests.preview.repository import COMMIT, Repository, section
-
-PROGRAM = "stacks/__main__.py"
-PROD = "Pulumi.prod.yaml"
-REPORTS_WORKER = '        "reports": Worker(queues=["reports"], cpu="100m", longest_task="45m"),\n'
-
-
-def create_repository(folder: Path, example: str) -> Repository:
-    """Commits a template in a subfolder of a repository. It uses the tests' environment."""
-    repository = Repository(folder)
-    project.create_project(Checkout(ROOT), folder, example)
-    requirements.declare_toolchain(folder, Path(sys.prefix))
-    repository.append(".gitignore", "__pycache__")
-    repository.shell(f"git init --quiet --initial-branch=main .. && {COMMIT}")
-    return repository
 
 
 @pytest.fixture
@@ -41,15 +23,6 @@ def shop(tmp_path: Path) -> Repository:
     )
     repository.append("Pulumi.dev.yaml", "  shop:apiKey: {secure: first-ciphertext}")
     repository.shell(COMMIT)
-    return repository
-
-
-def create_checkout(folder: Path) -> Repository:
-    repository = Repository(folder)
-    unused = shutil.ignore_patterns(".*", "__pycache__", "tests", "docs")
-    shutil.copytree(ROOT, repository.folder, ignore=unused, dirs_exist_ok=True)
-    repository.write(".gitignore", ".lab\n.venv\n__pycache__\n")
-    repository.shell(f"git init --quiet --initial-branch=main && {COMMIT} && ln -s {sys.prefix} .venv")
     return repository
 
 

@@ -13,7 +13,7 @@ import pytest
 from eco2._base.paths import Checkout
 from eco2._cli.preview.planning import ensure_pulumi_programs, scratch_checkout
 from eco2._engine.workspace import Workspace
-from tests.unit.conftest import ROOT, stack_config
+from tests.common.stacks import ROOT, stack_config
 
 pytestmark = pytest.mark.long
 

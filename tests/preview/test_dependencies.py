@@ -11,7 +11,7 @@ from eco2._cli.preview.planning import ensure_pulumi_programs
 from tests.common.clients import ROOT
 from tests.common.package import Package, UvTool, build_wheel
 from tests.preview.offline_stack import UP, OfflineStack, offline_stack
-from tests.preview.test_package import assert_passes_the_policies
+from tests.preview.projects import assert_passes_the_policies
 
 pytestmark = pytest.mark.long
 

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.common.stacks import ROOT
 from tests.preview.offline_stack import UP, OfflineStack, Result, offline_stack
-from tests.preview.test_change_effects import WITHOUT_CHECKS
-from tests.unit.conftest import ROOT
+from tests.preview.projects import WITHOUT_CHECKS
 
 pytestmark = pytest.mark.long
 

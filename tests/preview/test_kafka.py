@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.preview.test_stores import preview
+from tests.preview.projects import preview
 
 pytestmark = pytest.mark.long
 

@@ -2,8 +2,9 @@
 
 from pathlib import Path
 
+from tests.common.recording import ENCRYPTED
+from tests.common.stacks import UNSET
 from tests.preview.offline_stack import UP, offline_stack
-from tests.unit.conftest import ENCRYPTED, UNSET
 
 PROGRAM = """
 from pulumi_kubernetes.core.v1 import Service

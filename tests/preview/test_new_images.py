@@ -7,8 +7,8 @@ import pytest
 
 from eco2._cli.preview.report import NEW_IMAGE, Section
 from tests.preview.offline_stack import UP, offline_stack
+from tests.preview.projects import create_checkout, create_repository
 from tests.preview.repository import COMMIT, Repository, section
-from tests.preview.test_comparison import create_checkout, create_repository
 
 PREVIEW = "eco2 preview --base main"
 BUILT = f"registry.example/site:app-{'a' * 12}-amd64@sha256:{'1' * 64}"

@@ -27,6 +27,7 @@ from tests.common.clients import ROOT
 from tests.common.package import Package, UvTool, build_wheel
 from tests.common.releases import LAST_RELEASE
 from tests.common.servers import Downloads
+from tests.preview.projects import assert_passes_the_policies
 
 
 @pytest.fixture(scope="module")
@@ -158,12 +159,6 @@ def test_package_installs_from_git_url(tmp_path: Path) -> None:
     package = Package(tmp_path, f"eco2-async @ git+file://{ROOT}")
     package.run_shell("eco2 render --out objects")
     assert len(list((package.folder / "objects").rglob("*.yaml"))) > 300
-
-
-def assert_passes_the_policies(plan: str) -> None:
-    assert "eco2:celery:CeleryApp shop create" in plan
-    assert "eco2@v1.0.0" in plan, "the policy pack did not run"
-    assert "[mandatory]" not in plan
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from tests.preview.test_stores import preview
+from tests.preview.projects import preview
 
 
 @pytest.fixture(scope="module")

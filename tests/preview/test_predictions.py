@@ -13,11 +13,11 @@ from eco2._cli.preview import comparison, offline, risks
 from eco2._cli.preview.report import Report, Section
 from eco2._engine.events import Events
 from tests.certificates import Authority
+from tests.common.stacks import ROOT, read_config
 from tests.preview import change_cases
 from tests.preview.change_cases import CASES, DELETION
 from tests.preview.offline_stack import EFFECTS, ONLY_WARN, UP, offline_stack
 from tests.preview.repository import COMMIT, create_small_project
-from tests.unit.conftest import ROOT, read_config
 
 SEED = 1
 REMOVALS = {"delete": "delete", "stop": "delete", "replace": "replace", "rerun": "replace"}

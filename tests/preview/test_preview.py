@@ -5,15 +5,13 @@ import pty
 import re
 import subprocess
 from contextlib import suppress
-from pathlib import Path
 
 import pytest
 
 from tests.common import manual
 from tests.common.additions import ADDED_TASKS
+from tests.preview.projects import POLICY_PACK, ROOT
 
-ROOT = Path(__file__).parents[2]
-POLICY_PACK = "eco2@v1.0.0"
 AWS_KINDS = ("aws:ec2:LaunchTemplate", "aws:ecr:Repository", "aws:eks:Addon", "aws:eks:NodeGroup", "aws:iam:Role")
 
 

@@ -8,8 +8,8 @@ import pytest
 
 from infra.library.engine.data_resources import holds_data
 from tests.common.releases import RELEASES, Release
+from tests.common.stacks import ROOT
 from tests.preview.offline_stack import UP, Json, OfflineStack, offline_stack
-from tests.unit.conftest import ROOT
 
 VERSION_0_1 = RELEASES[3]
 ACCEPTED_BY = {

@@ -7,8 +7,8 @@ import pytest
 
 from eco2._cli.preview.report import Section
 from policies.resources import Resource
+from tests.common.policies.topologies import binding, policy, shop
 from tests.preview.repository import COMMIT, Repository, create_small_project, section
-from tests.unit.policies.topologies import binding, policy, shop
 
 pytestmark = pytest.mark.long
 

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.common.stacks import ROOT
 from tests.preview.offline_stack import UP, OfflineStack, offline_stack
 from tests.preview.repository import create_small_project
-from tests.preview.test_shared_objects import read_messages
-from tests.unit.conftest import ROOT
+from tests.preview.shared_objects import read_messages
 
 HEAD = """
 import asyncio

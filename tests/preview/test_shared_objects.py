@@ -8,13 +8,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.common.releases import Release
 from tests.preview.change_cases import DELETION
-from tests.preview.offline_stack import UP, Json, OfflineStack, Result, offline_stack
+from tests.preview.offline_stack import UP, Json, OfflineStack, offline_stack
 from tests.preview.repository import create_small_project
+from tests.preview.shared_objects import WITH_DUPLICATES, read_messages
 
-WITH_DUPLICATES = Release("76f7cb078d656d900ad108e1f44c41cd32f385ae")
-"""In this release, each component has a resource of its own for a shared object."""
 HEAD = """
 import asyncio
 from pulumi_kubernetes import Provider
@@ -56,10 +54,6 @@ def stack(tmp_path: Path) -> Iterator[OfflineStack]:
 def read_specs(stack: OfflineStack, folder: str = "objects") -> dict[str, Json]:
     manifests = {file.name: yaml.safe_load(file.read_text()) for file in stack.folder.glob(f"{folder}/*/*")}
     return {name: item["spec"] for name, item in manifests.items() if item["kind"] in ("Exchange", "Queue", "Binding")}
-
-
-def read_messages(result: Result, severity: str) -> str:
-    return "\n".join(event["message"] for event in result.diagnostics if event["severity"] == severity)
 
 
 def test_shared_exchange_and_moved_queue_survive(stack: OfflineStack) -> None:

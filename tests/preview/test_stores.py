@@ -1,20 +1,12 @@
 """Previews a stack with AWS data stores, and tests an update without an AWS account."""
 
-import subprocess
-import sys
-
 import pytest
 
-from tests.preview.test_preview import ROOT
+from tests.preview.projects import preview
 
 pytestmark = pytest.mark.long
 
 STORES = ("elasticacheNodeType=cache.m7g.large", "rdsInstanceClass=db.m7g.large")
-
-
-def preview(*settings: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "eco2", "preview", "--stack=prod", *(f"--set={setting}" for setting in settings)]
-    return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
 
 
 def test_managed_stores_replace_in_cluster_stores() -> None:

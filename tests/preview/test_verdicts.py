@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from tests.common.clients import ROOT
+from tests.preview.projects import PROD, PROGRAM, REPORTS_WORKER, create_checkout, create_repository
 from tests.preview.repository import COMMIT, Repository
-from tests.preview.test_comparison import PROD, PROGRAM, REPORTS_WORKER, create_checkout, create_repository
 
 pytestmark = pytest.mark.long
 

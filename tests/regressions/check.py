@@ -3,8 +3,8 @@
 import json
 import re
 
+from tests.common.cli.layouts import LAYOUTS
 from tests.regressions.comparison import Input, is_sampled
-from tests.unit.cli.check.layouts import LAYOUTS
 
 _VALUE = re.compile(r'([\w-]+)"?: "?([a-z]{3,})\b')
 _IRRELEVANT_KEYS = ("apiVersion", "password")

@@ -4,8 +4,8 @@ import json
 import re
 
 from tests.common.clients import ROOT
+from tests.common.infra.projects import PROD, PROJECTS, record_current
 from tests.regressions.comparison import Input, is_sampled
-from tests.slow.infra.test_upgrades import PROD, PROJECTS, record_current
 
 _VERDICTS = ("No changes", "OK", "Review carefully", "Blocked")
 _OWNERS = ("Deployment", "Queue", "Exchange")

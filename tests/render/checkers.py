@@ -80,3 +80,15 @@ def programs() -> dict[str, Path]:
         closing(ToolBuilder(store, [Tool("render-checkers", Path(__file__).parent / "tools")])) as tools,
     ):
         return dict(tools.programs)
+
+
+KUBE_SCORE_SKIPS = {
+    "pod-probes-identical": "a server that stays in its Service while a neighbour is away has nothing to be asked but "
+    "whether it lives, and Redis nothing but PING: readiness and liveness differ in patience, which this check ignores",
+}
+CHECKOV_SKIPS = {
+    "CKV_K8S_43": "a digest is known to who has pushed the image: every image is a setting that takes one, and a tag "
+    "that can move (latest) is refused",
+    "CKV_K8S_35": "the app takes its settings from the environment, secrets by reference to a Secret; its pods run one "
+    "process, without a shell's history, a token or another user who could read it",
+}

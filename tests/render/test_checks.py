@@ -4,19 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.render.checkers import checkov, kube_score, kubeconform
+from tests.render.checkers import CHECKOV_SKIPS, KUBE_SCORE_SKIPS, checkov, kube_score, kubeconform
 from tests.render.schemas import LOCATION, write_schemas
-
-KUBE_SCORE_SKIPS = {
-    "pod-probes-identical": "a server that stays in its Service while a neighbour is away has nothing to be asked but "
-    "whether it lives, and Redis nothing but PING: readiness and liveness differ in patience, which this check ignores",
-}
-CHECKOV_SKIPS = {
-    "CKV_K8S_43": "a digest is known to who has pushed the image: every image is a setting that takes one, and a tag "
-    "that can move (latest) is refused",
-    "CKV_K8S_35": "the app takes its settings from the environment, secrets by reference to a Secret; its pods run one "
-    "process, without a shell's history, a token or another user who could read it",
-}
 
 
 def test_manifests_match_their_schemas(tree: Path, tmp_path: Path) -> None:

@@ -8,10 +8,18 @@ import pytest
 import yaml
 
 from eco2._project.stack_file import read_stack_file
-from tests.render.checkers import ROOT, checkov, files, kube_score, kubeconform, objects
-from tests.render.conftest import newest_versions
+from tests.render.checkers import (
+    CHECKOV_SKIPS,
+    KUBE_SCORE_SKIPS,
+    ROOT,
+    checkov,
+    files,
+    kube_score,
+    kubeconform,
+    objects,
+)
+from tests.render.rendering import newest_versions
 from tests.render.schemas import LOCATION, write_schemas
-from tests.render.test_checks import CHECKOV_SKIPS, KUBE_SCORE_SKIPS
 
 pytestmark = pytest.mark.long
 

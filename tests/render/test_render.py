@@ -8,7 +8,7 @@ import pytest
 from eco2._cli.setup.releases import NEWEST_TOPOLOGY_OPERATOR
 from infra.library.rabbitmq.versions import NEWEST_IMAGE
 from tests.render.checkers import files, objects
-from tests.render.conftest import render
+from tests.render.rendering import render
 
 WAVE = "argocd.argoproj.io/sync-wave"
 

@@ -2,17 +2,10 @@
 
 import pytest
 
-from tests.common.clients import ROOT
-from tests.common.releases import LAST_RELEASE
-from tests.regressions.comparison import SUBJECTS, compare, list_problems, read_accepted
+from tests.regressions.assertions import assert_no_regression
+from tests.regressions.comparison import SUBJECTS
 
 pytestmark = pytest.mark.older_release
-
-
-def assert_no_regression(subject: str, *, is_long: bool, quarter: int | None = None) -> None:
-    _, causes = compare(subject, LAST_RELEASE.root, ROOT, is_long=is_long, quarter=quarter)
-    if problems := list_problems(causes, read_accepted(subject), is_long=is_long, quarter=quarter):
-        pytest.fail("\n".join(["Fix these differences, or accept them in accepted.toml:", *problems]), pytrace=False)
 
 
 @pytest.mark.parametrize("subject", SUBJECTS)

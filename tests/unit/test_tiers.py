@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.unit.conftest import run_stack
+from tests.common.stacks import run_stack
 
 
 def test_quick_test_may_not_record_another_stack() -> None:

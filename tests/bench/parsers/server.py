@@ -12,7 +12,7 @@ from contextlib import contextmanager, nullcontext, suppress
 import uvicorn
 
 from app.api.__main__ import create_server_config
-from tests.unit.app.conftest import ENVIRONMENT, create_app_with_fakes
+from tests.common.app.fakes import ENVIRONMENT, create_app_with_fakes
 
 
 class Api:

@@ -23,7 +23,7 @@ from lab.builder.images import PROJECT_BASE, ImageBuilder, select_images
 from lab.builder.project_image import build_project_image
 from lab.builder.tools import ToolBuilder
 from tests.common.clients import ROOT, wait_for
-from tests.unit.conftest import RecordedResource, Recording
+from tests.common.recording import RecordedResource, Recording
 
 START_SECONDS = 300
 _POSTGRES = """

@@ -11,7 +11,7 @@ import httpx
 from eco2._routing.versions import parse_version
 from infra import Cluster, RabbitMQ
 from tests.common.clients import Broker, Json, wait_for
-from tests.unit.conftest import Recording, record
+from tests.common.recording import Recording, record
 
 MISSING_ROUTE = "setelement(4, State, {resource, Vhost, exchange, undefined})"
 

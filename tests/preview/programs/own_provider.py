@@ -4,7 +4,7 @@ import pulumi
 import pulumi_kubernetes as k8s
 
 from infra import CeleryApp, RabbitMQ, RedisResults
-from tests.unit.conftest import PINNED
+from tests.common.stacks import PINNED
 
 same_cluster = pulumi.Config("kubernetes").require("renderYamlToDirectory")
 opts = pulumi.ResourceOptions(provider=k8s.Provider("cluster", kubeconfig="", render_yaml_to_directory=same_cluster))

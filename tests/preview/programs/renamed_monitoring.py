@@ -6,7 +6,7 @@ from dataclasses import replace
 import pulumi
 
 from infra import Monitoring
-from tests.unit.conftest import PINNED, UNSET
+from tests.common.stacks import PINNED, UNSET
 
 suffix = os.environ["SUFFIX"]
 cluster = replace(

@@ -1,3 +1,3 @@
-from tests.unit.app.conftest import environment
+from tests.common.app.fakes import environment
 
 __all__ = ["environment"]

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 import pytest
 
-from tests.unit.conftest import ROOT
+from tests.common.stacks import ROOT
 
 LARGE = {"aiohttp", "alembic", "celery", "confluent_kafka", "fastapi", "grpc", "PIL", "redis", "requests", "sqlalchemy"}
 

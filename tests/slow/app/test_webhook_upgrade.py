@@ -5,8 +5,8 @@ import subprocess
 import sys
 
 from app.webhooks.messages import encrypt_webhook
+from tests.common.app.webhooks import WEBHOOK, FakeKeys
 from tests.common.releases import Release
-from tests.unit.app.webhooks.test_webhooks import WEBHOOK, FakeKeys
 
 LAST_WITHOUT_ENCRYPTION = Release("6285845735395fcf0d9220978ae70dcd40692371")
 

@@ -1,3 +1,3 @@
-from tests.unit.cli.conftest import aws, pulumi, stack
+from tests.common.cli.fixtures import aws, pulumi, stack
 
 __all__ = ["aws", "pulumi", "stack"]

@@ -3,10 +3,10 @@
 from ipaddress import IPv4Address
 
 from lab.netpol.policies import ClusterState, Direction, compute_allowed_traffic
-from tests.unit.cli.check_results import Stacks, planned_settings
-from tests.unit.cli.test_dns import CLOUD_DNS, cloud_dns, dns_settings
-from tests.unit.conftest import run_stack
-from tests.unit.lab.netpol.test_netpol_stack import enforcer_view
+from tests.common.cli.check_results import Stacks, planned_settings
+from tests.common.cli.preflight import CLOUD_DNS, cloud_dns, dns_settings
+from tests.common.lab.netpol_stack import enforcer_view
+from tests.common.stacks import run_stack
 
 
 def blocked(cluster: ClusterState, address: str, protocol: str, port: int) -> set[str]:

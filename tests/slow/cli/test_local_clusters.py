@@ -28,8 +28,8 @@ from eco2._cli.release.images import choose_images, pin_image
 from eco2._cli.stack import Stack
 from eco2._engine.history import Update
 from eco2._engine.kubectl import name_of
-from tests.slow.cli.test_setup import DIGEST, OPERATOR, OPT_OUT_FLAGS, User
-from tests.unit.cli import clusters
+from tests.common.cli import clusters
+from tests.common.cli.setup import DIGEST, OPERATOR, OPT_OUT_FLAGS, User
 
 APP = r"localhost/eco2-app:app-[0-9a-f]{12}-amd64"
 NO_PROFILE = 'X Exiting due to MK_USAGE: loading profile: cluster "{}" does not exist\n* \n╭───╮\n│   │\n╰───╯\n'

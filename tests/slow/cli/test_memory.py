@@ -6,9 +6,9 @@ from eco2._cli import program
 from eco2._cli.preflight.memory import estimate_memory
 from policies.rules.capacity import GIB, OTHER, get_node_pool, steady_request, surge_request
 from policies.workloads import list_all_pods
-from tests.unit.cli.check_results import Stacks
-from tests.unit.conftest import run_stack
-from tests.unit.policies.conftest import as_stack
+from tests.common.cli.check_results import Stacks
+from tests.common.policies.pack import as_stack
+from tests.common.stacks import run_stack
 
 
 @pytest.mark.parametrize(("name", "settings"), [("dev", {}), ("prod", {}), ("prod", {"highAvailability": "true"})])

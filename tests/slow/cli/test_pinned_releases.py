@@ -19,9 +19,9 @@ from infra.library.kubernetes import manifests
 from infra.library.kubernetes.default_manifests import DEFAULT_MANIFESTS, list_former_urls
 from infra.library.kubernetes.manifests import Manifest, ManifestError, digest
 from infra.library.kubernetes.shared import SHARED
+from tests.common.cli import clusters
 from tests.common.clients import ROOT
 from tests.common.releases import RELEASES, Release
-from tests.unit.cli import clusters
 
 MOVED = replace(DEFAULT_MANIFESTS[CLUSTER], former_versions=("2.1.0", "2.0.0"))
 OLD_URL = MOVED.url_of("2.0.0")

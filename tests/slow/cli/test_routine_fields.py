@@ -10,10 +10,10 @@ import pytest
 
 from eco2._cli.preview.names import Names
 from eco2._engine.events import Step
-from tests.slow import variants
-from tests.unit.cli.preview.steps import report_of
-from tests.unit.conftest import STORES
-from tests.unit.policies.conftest import recorded_stack
+from tests.common.cli.steps import report_of
+from tests.common.infra import variants
+from tests.common.policies.pack import recorded_stack
+from tests.common.stacks import STORES
 
 SEED = 1
 KINDS = Names(

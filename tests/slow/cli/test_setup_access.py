@@ -13,10 +13,10 @@ from eco2._cli.preflight.eks import check_eks
 from eco2._cli.setup.command import apply_fixes, connect_to_cluster
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
-from tests.slow.cli.test_setup import PROD, User
-from tests.slow.cli.test_setup import user as user
-from tests.unit.cli import clusters
-from tests.unit.cli.check_results import Stacks
+from tests.common.cli import clusters
+from tests.common.cli.check_results import Stacks
+from tests.common.cli.setup import PROD, User
+from tests.common.cli.setup import user as user
 
 pytestmark = pytest.mark.usefixtures("aws")
 

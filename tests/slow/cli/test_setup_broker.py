@@ -15,11 +15,11 @@ from eco2._engine.kubectl import Object
 from infra.config.keys import defaults
 from infra.library.kubernetes.ownership import OWNER
 from infra.library.rabbitmq.versions import NEWEST_IMAGE
-from tests.slow.cli.test_setup import DEV, DIGEST, OPERATOR, OPT_OUT_FLAGS, PROD, User
-from tests.slow.cli.test_setup import user as user
-from tests.unit.cli import clusters
-from tests.unit.cli.check_results import Stacks
-from tests.unit.cli.clusters import k8s_object
+from tests.common.cli import clusters
+from tests.common.cli.check_results import Stacks
+from tests.common.cli.clusters import k8s_object
+from tests.common.cli.setup import DEV, DIGEST, OPERATOR, OPT_OUT_FLAGS, PROD, User
+from tests.common.cli.setup import user as user
 
 pytestmark = pytest.mark.usefixtures("user")
 

@@ -5,9 +5,9 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.slow.cli.test_setup import User
-from tests.slow.cli.test_setup import user as user
-from tests.unit.cli import clusters
+from tests.common.cli import clusters
+from tests.common.cli.setup import User
+from tests.common.cli.setup import user as user
 
 REGISTRY = "111122223333.dkr.ecr.eu-west-1.amazonaws.com"
 REPOSITORY = f"{REGISTRY}/eco2-app"

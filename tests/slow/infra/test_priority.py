@@ -1,7 +1,7 @@
 """Tests the priorities of pods with high availability."""
 
-from tests.unit.conftest import run_stack
-from tests.unit.infra.test_priority import assert_priority_class
+from tests.common.infra.services import assert_priority_class
+from tests.common.stacks import run_stack
 
 
 def test_replicated_stores_have_priority_and_stateless_pods_do_not() -> None:

@@ -12,7 +12,8 @@ import infra
 from docs._generators import components, topology
 from docs._generators.component_pages import PAGES
 from tests.common.clients import ROOT
-from tests.unit.conftest import read_config, record, stack_config
+from tests.common.recording import record
+from tests.common.stacks import read_config, stack_config
 
 
 def test_component_reference_is_up_to_date() -> None:

@@ -1,7 +1,8 @@
 """Tests that dev and prod declare the same resources, apart from those on AWS."""
 
-from tests.unit.conftest import Recording, run_stack
-from tests.unit.infra.test_stacks import is_budget
+from tests.common.infra.services import is_budget
+from tests.common.recording import Recording
+from tests.common.stacks import run_stack
 
 
 def test_both_stacks_are_made_of_the_same_resources(dev: Recording) -> None:

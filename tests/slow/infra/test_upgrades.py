@@ -3,86 +3,30 @@
 The baseline is recorded from the release itself: its program runs on its own components, in a separate process.
 """
 
-import contextlib
 import functools
-import gc
 import json
 import os
-import runpy
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field, replace
-from pathlib import Path
+from dataclasses import replace
 from typing import Any
 
 import pytest
-import yaml
 
 from policies import stack_settings
 from policies.registry import RULES
+from tests.common.infra.projects import DEV, PROD, PROJECTS, Json, Project, config_schema, record_current
+from tests.common.policies.pack import as_stack, violations_by_rule
+from tests.common.recording import Recording
 from tests.common.releases import LAST_RELEASE, RELEASES, Release, read_upgrade_steps
-from tests.unit.conftest import IMAGES, ROOT, STORES, UNSET, Recording, record
-from tests.unit.policies.conftest import as_stack, violations_by_rule
+from tests.common.stacks import ROOT
 
 pytestmark = pytest.mark.older_release
-
-Json = dict[str, Any]
-
-
-@dataclass(frozen=True)
-class Project:
-    """A stack of a program in the repository, with ``settings`` overriding its stack file."""
-
-    name: str
-    stack: str
-    folder: str = "."
-    settings: Json = field(default_factory=dict, compare=False)
-    declares_settings: bool = True
-    """False for projects from ``eco2 init``, whose Pulumi.yaml has no defaults."""
-    policy_file: str = ""
-    """The name of the project's file in policies/, if it is not the stack's name."""
-
-    def __str__(self) -> str:
-        return self.name
-
-    def program(self, root: Path) -> Path:
-        return root / self.folder / "stacks" / "__main__.py"
-
-    def config(self, root: Path) -> Json:
-        """Returns the configuration that the engine would pass. Test defaults apply only to settings in ``root``."""
-        schema = config_schema(root)
-        defaults = {key: entry["default"] for key, entry in schema.items() if "default" in entry}
-        stack_file = yaml.safe_load((root / self.folder / f"Pulumi.{self.stack}.yaml").read_text())["config"]
-        unset = UNSET | (IMAGES if stack_file.get("eco2:imageDigests") == "required" else {})
-        given = {key: value for key, value in unset.items() if key in schema} | self.settings
-        return namespaced(defaults if self.declares_settings else {}) | stack_file | namespaced(given)
-
-
-KAFKA = {"eventBus": "kafka", "kafkaConnectImage": f"registry.example/connect:1@sha256:{'1' * 64}"}
-OWN_IMAGE = {"image": "registry.example/shop:1"}
-DEV = Project("dev", "dev")
-PROD = Project("prod", "prod")
-PROJECTS = (
-    DEV,
-    PROD,
-    Project("prod with stores and Prometheus of others", "prod", settings=STORES | {"monitoringOperator": False}),
-    Project("prod with Kafka, by eco2 init", "prod", settings=KAFKA, declares_settings=False),
-    Project("prod with high availability", "prod", settings={"highAvailability": True}),
-    Project("the queues example", "dev", "examples/queues", OWN_IMAGE, declares_settings=False, policy_file="library"),
-    Project("the Celery example", "dev", "examples/celery", OWN_IMAGE, declares_settings=False, policy_file="library"),
-    Project("the Django example", "dev", "examples/django", OWN_IMAGE, declares_settings=False, policy_file="library"),
-)
 ALL_PROJECTS = (
     *PROJECTS,
     *(replace(project, name=f"prod of {project}", stack="prod") for project in PROJECTS if project.folder != "."),
 )
-
-UPGRADE_STEPS = {
-    "dev": {"imageUrlDownloader": "worker"},
-    "prod": {"imageUrlDownloader": "worker", "apiAllowAnonymous": True, "apiAllowPlainHttp": True},
-}
-"""The settings that the changelog asks of the last release's own stacks, if prod keeps its open load balancer."""
 
 NAMES = ("metadata.name", "metadata.namespace")
 IMMUTABLE_PROPERTIES = {
@@ -109,11 +53,9 @@ IMMUTABLE_PROPERTIES = {
 
 RECORD = """
 import gc, json, os, runpy, sys
-from pulumi.runtime import resource
-from tests.unit.conftest import record
 
+record = runpy.run_path(sys.argv[1])["record"]
 gc.disable()
-resource._get_stack_trace = resource.source_pb2.StackTrace  # The recorders of older releases do not leave it out.
 found = []
 for program, config, stack in json.load(sys.stdin):
     os.chdir(os.path.dirname(program))
@@ -124,15 +66,6 @@ assert sys.modules["infra"].__file__.startswith(os.environ["PYTHONPATH"])
 json.dump(found, sys.stdout)
 """
 """The script that records programs with a release's own modules."""
-
-
-def namespaced(settings: Json) -> Json:
-    return {f"eco2:{key}": value for key, value in settings.items()}
-
-
-@functools.cache
-def config_schema(root: Path) -> Json:
-    return dict(yaml.load((root / "Pulumi.yaml").read_bytes(), yaml.CSafeLoader)["config"])
 
 
 def projects_of(release: Release) -> list[Project]:
@@ -146,7 +79,7 @@ def record_release(release: Release) -> dict[Project, Json]:
     root = release.root
     projects = projects_of(release)
     result = subprocess.run(
-        [sys.executable, "-P", "-c", RECORD],
+        [sys.executable, "-P", "-c", RECORD, ROOT / "tests" / "common" / "recording.py"],
         input=json.dumps([(str(project.program(root)), project.config(root), project.stack) for project in projects]),
         env={**os.environ, "PYTHONPATH": str(root)},
         capture_output=True,
@@ -155,22 +88,6 @@ def record_release(release: Release) -> dict[Project, Json]:
     )
     assert result.returncode == 0, result.stderr
     return dict(zip(projects, json.loads(result.stdout), strict=True))
-
-
-@functools.cache
-def record_current(project: Project, root: Path) -> Recording:
-    """Records the program, Pulumi.yaml and stack file from ``root`` with the current components."""
-    program = project.program(root)
-    steps = UPGRADE_STEPS[project.stack] if root != ROOT and project.folder == "." else {}
-    try:
-        with contextlib.chdir(program.parent):
-            return record(
-                lambda: runpy.run_path(str(program.parent), run_name="__main__"),
-                project.config(root) | namespaced(steps),
-                project.stack,
-            )
-    finally:
-        gc.enable()
 
 
 def get_path(inputs: Json, path: str) -> Any:

@@ -11,9 +11,10 @@ from infra import RabbitMQ, Vhost
 from infra.library.engine.checks import SettingsError
 from policies.resources import Resource, Stack
 from policies.topology.vhosts import read_topologies
-from tests.unit.conftest import PINNED, record
-from tests.unit.policies.conftest import as_stack, changed
-from tests.unit.policies.topologies import analyze, binding, exchange, policy, queue
+from tests.common.policies.pack import as_stack, changed
+from tests.common.policies.topologies import analyze, binding, exchange, policy, queue
+from tests.common.recording import record
+from tests.common.stacks import PINNED
 
 SECTIONS = {"Queue": "queues", "Exchange": "exchanges", "Binding": "bindings", "Policy": "policies"}
 FIELDS = {

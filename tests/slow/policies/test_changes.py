@@ -8,8 +8,8 @@ from policies.judging import Report
 from policies.registry import RULES
 from policies.resources import Resource, Stack
 from policies.stack_settings import LEVEL, load_settings
-from tests.slow.policies.changes import BLOCKED, DROPPED, HARMLESS, IN_PLAIN, UNPROTECTED, Change
-from tests.unit.policies.conftest import changed, make_resource, recorded_stack, reports, rule
+from tests.common.policies.changes import BLOCKED, DROPPED, HARMLESS, IN_PLAIN, UNPROTECTED, Change
+from tests.common.policies.pack import changed, make_resource, recorded_stack, reports, rule
 
 
 def apply_change(change: Change) -> Stack:

@@ -10,8 +10,8 @@ import yaml
 
 from policies.envoy import listener_requires_tokens
 from policies.resources import UNKNOWN, Resource
-from tests.slow import variants
-from tests.unit.policies.conftest import changed, messages, recorded_stack
+from tests.common.infra import variants
+from tests.common.policies.pack import changed, messages, recorded_stack
 
 JWT = "envoy.filters.http.jwt_authn"
 PUBLIC = variants.WITH_TOKENS | {"apiServiceType": "LoadBalancer", "apiAllowPlainHttp": "true"}

@@ -34,8 +34,9 @@ from infra import (
 from policies.resources import Resource, Stack
 from policies.rules.queues import DEAD
 from tests.certificates import Authority
-from tests.unit.conftest import IMAGES, UNSET, record
-from tests.unit.policies.conftest import as_stack, changed, messages, violations_by_rule
+from tests.common.policies.pack import as_stack, changed, messages, violations_by_rule
+from tests.common.recording import record
+from tests.common.stacks import IMAGES, UNSET
 
 PINNED = {f"eco2:{key}": value for key, value in UNSET.items() if "Manifest" in key}
 PRODUCTION = PINNED | {

@@ -2,9 +2,9 @@
 
 from policies.exceptions import EXEMPT
 from policies.resources import Resource, Violation
-from tests.slow import variants
-from tests.unit.policies.conftest import recorded_stack
-from tests.unit.policies.conftest import rule as named
+from tests.common.infra import variants
+from tests.common.policies.pack import recorded_stack
+from tests.common.policies.pack import rule as named
 
 
 def test_every_exemption_is_needed() -> None:

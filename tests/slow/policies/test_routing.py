@@ -5,9 +5,8 @@ from typing import Any
 import pytest
 
 from policies.resources import UNKNOWN
-from tests.unit.policies.conftest import changed, messages
-from tests.unit.policies.test_routing import BROKER, DUPLICATE, IGNORED, INVALID, LOOP, LOSS
-from tests.unit.policies.topologies import shop
+from tests.common.policies.pack import changed, messages
+from tests.common.policies.topologies import BROKER, DUPLICATE, IGNORED, INVALID, LOOP, LOSS, shop
 
 
 @pytest.mark.parametrize("value", [UNKNOWN, None, 5, "text", ["a"], {"x-queue-type": [], "x-match": {}}], ids=repr)

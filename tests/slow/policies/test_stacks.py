@@ -10,10 +10,9 @@ from policies.judging import evaluate_rule
 from policies.registry import RULES
 from policies.resources import UNKNOWN, Resource, Stack, watch_unknown
 from policies.stack_settings import load_settings
-from tests.slow import variants
-from tests.unit.conftest import STORES, run_stack
-from tests.unit.policies.conftest import make_resource, recorded_stack, violations_by_rule
-from tests.unit.policies.test_stacks import describe_violations
+from tests.common.infra import variants
+from tests.common.policies.pack import describe_violations, make_resource, recorded_stack, violations_by_rule
+from tests.common.stacks import STORES, run_stack
 
 
 @pytest.mark.parametrize(

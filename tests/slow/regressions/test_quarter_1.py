@@ -2,8 +2,8 @@
 
 import pytest
 
+from tests.regressions.assertions import assert_no_regression
 from tests.regressions.comparison import SUBJECTS
-from tests.slow.test_regressions import assert_no_regression
 
 pytestmark = [pytest.mark.older_release, pytest.mark.long]
 

@@ -8,8 +8,8 @@ from app import topology
 from app.beat import build_beat_schedule, make_health_reporting_scheduler
 from app.celery import Application
 from app.runtime.health import STILL_SECONDS, LoopHealth
-from tests.unit.app.brokers import FakeBroker
-from tests.unit.app.conftest import Clock
+from tests.common.app.brokers import FakeBroker
+from tests.common.app.fakes import Clock
 
 
 def test_beat_schedules_replay_on_permitted_exchange() -> None:

@@ -24,8 +24,8 @@ from app.runtime import startup
 from app.steps.base_tasks import StepTask
 from app.worker import kinds
 from app.worker.worker import Worker
+from tests.common.app.brokers import FakeBroker
 from tests.common.clients import ROOT
-from tests.unit.app.brokers import FakeBroker
 
 pytestmark = pytest.mark.filterwarnings("ignore:You're running the worker with superuser privileges")
 

@@ -4,7 +4,7 @@ import ast
 
 import pytest
 
-from tests.unit.conftest import ROOT
+from tests.common.stacks import ROOT
 
 
 def has_unlocked_cache(source: str) -> bool:

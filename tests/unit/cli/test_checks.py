@@ -8,9 +8,10 @@ from eco2._cli.findings import Severity, failed_finding
 from eco2._cli.manifests import check_manifests, required_manifest_keys
 from eco2._cli.preflight import network, settings, tools
 from eco2._cli.setup.plan import SHIPPED_AWS, SHIPPED_NODES
-from tests.unit.cli import clusters
-from tests.unit.cli.check_results import Stacks, planned_settings, remaining_problems
-from tests.unit.cli.clusters import FakeCluster, daemon_set, data_nodes, k8s_object, node, state_resource
+from tests.common.cli import clusters
+from tests.common.cli.check_results import Stacks, planned_settings, remaining_problems
+from tests.common.cli.clusters import FakeCluster, daemon_set, data_nodes, k8s_object, node, state_resource
+from tests.common.cli.preflight import with_operators
 
 pytestmark = pytest.mark.usefixtures("pulumi")
 
@@ -138,14 +139,6 @@ def test_chosen_eks_cluster_is_kept_in_other_context(stack: Stacks) -> None:
 def test_placeholders_match_shipped_stack_files(stack: Stacks) -> None:
     assert SHIPPED_AWS.items() <= stack("prod").config.items()
     assert SHIPPED_NODES.items() <= stack(example="celery").config.items()
-
-
-def with_operators(rabbitmq: str = "rabbitmq-system") -> FakeCluster:
-    cluster = clusters.bare(*(node(f"worker-{number}", provider="gce") for number in range(3)), *data_nodes(3))
-    cluster.with_operator(
-        "clusters.postgresql.cnpg.io", "cnpg-controller-manager", "cnpg-system", name="cloudnative-pg"
-    )
-    return cluster.with_dns().with_rabbitmq(rabbitmq).with_prometheus("monitoring", "kps")
 
 
 def test_new_stack_uses_existing_operators(stack: Stacks) -> None:

@@ -6,28 +6,19 @@ import pytest
 
 from eco2._cli.findings import Severity
 from eco2._cli.preflight.dns import check_dns
-from tests.unit.cli import clusters
-from tests.unit.cli.check_results import Stacks, planned_settings, problem_states, remaining_problems
-from tests.unit.cli.clusters import FakeCluster, daemon_set, k8s_object, node
+from tests.common.cli import clusters
+from tests.common.cli.check_results import Stacks, planned_settings, problem_states, remaining_problems
+from tests.common.cli.clusters import FakeCluster, daemon_set, k8s_object, node
+from tests.common.cli.preflight import CLOUD_DNS, cloud_dns, dns_settings
 
-CLOUD_DNS = "169.254.169.254"
 CACHE = "169.254.20.10"
 CACHE_PODS = "kube-system/k8s-app=node-local-dns"
-
-
-def cloud_dns() -> FakeCluster:
-    """Returns a GKE cluster with Cloud DNS. kube-dns keeps running, although no pod uses it."""
-    return clusters.gke().without("daemonsets").asking(CLOUD_DNS)
 
 
 def host_cache() -> FakeCluster:
     """Returns a cluster with NodeLocal DNSCache as Kubespray installs it."""
     cache = daemon_set("nodelocaldns", "-localip", "169.254.25.10")
     return clusters.kind().with_objects(daemonsets=[cache]).asking("169.254.25.10")
-
-
-def dns_settings(values: dict[str, str]) -> dict[str, str]:
-    return {key: value for key, value in values.items() if key.startswith("dns")}
 
 
 @pytest.mark.parametrize(

@@ -15,8 +15,8 @@ from eco2._cli.stack import CELERY_APP
 from eco2._engine.kubectl import Forbidden, Object
 from eco2._engine.state import DEPLOYMENT, State
 from infra.library.kubernetes.labels import labels
+from tests.common.cli.clusters import READY, k8s_object
 from tests.common.servers import LocalServer, QuietServer
-from tests.unit.cli.clusters import READY, k8s_object
 
 ROUTE = "task_routes['shop.*'] names the queue 'old', which has no workers: add it to a Worker, or sends to it fail."
 VARIABLES = [{"name": "ECO2_PROBES_PORT", "value": "9001"}, {"name": "ECO2_LONGEST_TASK_SECONDS", "value": "60"}]

@@ -6,7 +6,7 @@ from eco2._cli import program
 from eco2._cli.manifests import required_manifest_keys
 from infra.library.kubernetes.manifests import Manifest
 from infra.services.stack import verify_manifests
-from tests.unit.cli.check_results import Stacks
+from tests.common.cli.check_results import Stacks
 
 HA_SETTINGS = {"highAvailability": "true"}
 

@@ -3,8 +3,8 @@
 import pytest
 
 from eco2._cli.findings import Severity
-from tests.unit.cli import clusters
-from tests.unit.cli.check_results import Stacks, problem_states
+from tests.common.cli import clusters
+from tests.common.cli.check_results import Stacks, problem_states
 
 
 @pytest.mark.parametrize(

@@ -6,9 +6,10 @@ import pytest
 
 from eco2._cli.findings import Severity
 from eco2._cli.stack import Stack
-from tests.unit.cli import clusters
-from tests.unit.cli.clusters import FakeCluster, k8s_object
-from tests.unit.cli.test_checks import planned_settings, remaining_problems, with_operators
+from tests.common.cli import clusters
+from tests.common.cli.check_results import planned_settings, remaining_problems
+from tests.common.cli.clusters import FakeCluster, k8s_object
+from tests.common.cli.preflight import with_operators
 
 pytestmark = pytest.mark.usefixtures("pulumi")
 

@@ -7,9 +7,9 @@ import pytest
 from eco2._base.subprocesses import ProgramError
 from eco2._cli.findings import Severity
 from eco2._cli.preflight import backups, eks, network, nodes, platforms, settings, versions
-from tests.unit.cli import clusters
-from tests.unit.cli.check_results import Stacks, planned_settings, problem_states, remaining_problems
-from tests.unit.cli.clusters import FakeCluster, daemon_set, k8s_object, node, storage_class
+from tests.common.cli import clusters
+from tests.common.cli.check_results import Stacks, planned_settings, problem_states, remaining_problems
+from tests.common.cli.clusters import FakeCluster, daemon_set, k8s_object, node, storage_class
 
 pytestmark = pytest.mark.usefixtures("aws")
 

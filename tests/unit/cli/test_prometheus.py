@@ -10,9 +10,9 @@ from eco2._cli.preflight.prometheus import check_prometheus
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import Object
 from infra.library.kubernetes.labels import labels
-from tests.unit.cli import clusters
-from tests.unit.cli.clusters import FakeCluster, k8s_object
-from tests.unit.conftest import Recording
+from tests.common.cli import clusters
+from tests.common.cli.clusters import FakeCluster, k8s_object
+from tests.common.recording import Recording
 
 SERVERS = "prometheuses.monitoring.coreos.com"
 NAME = "kubernetes.io/metadata.name"

@@ -7,8 +7,8 @@ import pytest
 
 from eco2._cli.findings import Severity
 from eco2._cli.stack import Stack
-from tests.unit.cli import clusters
-from tests.unit.cli.check_results import Stacks, problem_states, remaining_problems
+from tests.common.cli import clusters
+from tests.common.cli.check_results import Stacks, problem_states, remaining_problems
 
 pytestmark = pytest.mark.usefixtures("pulumi")
 

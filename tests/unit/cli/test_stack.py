@@ -3,7 +3,7 @@
 import pytest
 
 from eco2._cli.stack import CELERY_APP, SCAN, load_stack
-from tests.unit.cli import clusters
+from tests.common.cli import clusters
 
 KINDS = [("stack", SCAN, True, "gp3"), ("celery", CELERY_APP, False, "")]
 

@@ -5,7 +5,7 @@ import yaml
 
 from eco2._cli.preflight.settings import check_settings
 from eco2._cli.stack import load_stack
-from tests.unit.cli import clusters
+from tests.common.cli import clusters
 
 
 @pytest.mark.usefixtures("pulumi")

@@ -8,7 +8,8 @@ import sys
 from typing import Any
 
 from app.definitions import ADMINISTRATOR, build_broker_definitions, hash_password, password_variable
-from tests.unit.conftest import ROOT, Recording
+from tests.common.recording import Recording
+from tests.common.stacks import ROOT
 
 DEFINITIONS = build_broker_definitions({"scan-api": "open sesame", ADMINISTRATOR: "secret"})
 

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from tests.unit.conftest import RecordedResource, Recording
+from tests.common.recording import RecordedResource, Recording
 
 
 def kinds(resources: list[RecordedResource]) -> set[str]:

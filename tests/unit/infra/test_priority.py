@@ -5,7 +5,9 @@ from dataclasses import replace
 import pytest
 
 from infra import Monitoring, PostgreSQL, RabbitMQ, Redis
-from tests.unit.conftest import PINNED, UNSET, RecordedResource, Recording, record
+from tests.common.infra.services import assert_priority_class, priority_classes
+from tests.common.recording import Recording, record
+from tests.common.stacks import PINNED, UNSET
 
 PASSWORD = "not-a-real-password"
 CLUSTER = replace(
@@ -19,25 +21,6 @@ COMPONENTS = {
     "Redis": lambda **arguments: Redis("one", password=PASSWORD, clients=["shop"], **arguments),
     "Monitoring": lambda **arguments: Monitoring("one", **arguments),
 }
-POD_SPECS = {
-    "StatefulSet": lambda spec: spec["template"]["spec"],
-    "RabbitmqCluster": lambda spec: spec["override"]["statefulSet"]["spec"]["template"]["spec"],
-    "KafkaNodePool": lambda spec: spec["template"]["pod"],
-    **dict.fromkeys(("Cluster", "Prometheus", "Alertmanager"), lambda spec: spec),
-}
-
-
-def priority_classes(stack: Recording) -> list[tuple[RecordedResource, str | None]]:
-    found = [(resource, pod(resource.spec)) for kind, pod in POD_SPECS.items() for resource in stack.of_kind(kind)]
-    assert found
-    return [(resource, pod.get("priorityClassName")) for resource, pod in found]
-
-
-def assert_priority_class(name: str, stack: Recording) -> None:
-    created = stack.one("PriorityClass", name)
-    for resource, chosen in priority_classes(stack):
-        assert chosen == name, resource.urn
-        assert created in stack.dependencies_of(resource), "the workload does not depend on its PriorityClass"
 
 
 def test_every_store_has_priority_class(each_stack: Recording) -> None:

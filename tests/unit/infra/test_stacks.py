@@ -3,11 +3,9 @@
 import pytest
 
 from infra.library.kubernetes.manifests import ManifestError
-from tests.unit.conftest import ROOT, RecordedResource, Recording, run_stack
-
-
-def is_budget(resource: RecordedResource) -> bool:
-    return resource.type.endswith(":PodDisruptionBudget")
+from tests.common.infra.services import is_budget
+from tests.common.recording import Recording
+from tests.common.stacks import ROOT, run_stack
 
 
 def test_only_replicated_workloads_have_disruption_budgets(each_stack: Recording) -> None:

@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from tests.unit.conftest import Recording
-from tests.unit.infra.postgres.test_postgres_component import database
+from tests.common.infra.store_alerts import database
+from tests.common.recording import Recording
 
 
 def seconds_until_failure(probe: dict[str, Any]) -> int:

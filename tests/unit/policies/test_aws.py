@@ -8,7 +8,7 @@ import pytest
 from policies.iam import find_wildcards
 from policies.resources import UNKNOWN, Resource
 from policies.rules.aws import BLOCKS, MANAGED, is_private
-from tests.unit.policies.conftest import Case, aws, changed, kubernetes, messages
+from tests.common.policies.pack import Case, aws, changed, kubernetes, messages
 
 TAGS = {"part-of": "eco2", "managed-by": "pulumi"}
 TEMPLATE = aws(

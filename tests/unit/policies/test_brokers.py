@@ -5,38 +5,12 @@ from typing import Any
 import pytest
 
 from policies.resources import Resource
-from policies.rules.availability import HOSTNAME
 from policies.rules.brokers import REQUIRED
 from policies.rules.data import EBS
-from tests.unit.policies.conftest import Case, changed, kubernetes, make_resource, messages
-from tests.unit.policies.test_user_resources import declared
-from tests.unit.policies.topologies import plain
+from tests.common.policies.brokers import BROKER_SELECTOR, CLUSTER
+from tests.common.policies.pack import Case, changed, declared, kubernetes, make_resource, messages
+from tests.common.policies.topologies import plain
 
-BROKER_SELECTOR = {"matchLabels": {"app.kubernetes.io/name": "broker"}}
-CLUSTER = kubernetes(
-    "RabbitmqCluster",
-    "broker",
-    {
-        "replicas": 3,
-        "image": "rabbitmq:4.1.1",
-        "resources": {"requests": {"memory": "2Gi"}, "limits": {"memory": "2Gi"}},
-        "persistence": {"storageClassName": "gp3"},
-        "rabbitmq": {
-            "additionalConfig": "cluster_partition_handling = pause_minority\nconsumer_timeout = 1800000\n",
-        },
-        "tolerations": [{"key": "domain", "operator": "Equal", "value": "data", "effect": "NoSchedule"}],
-        "affinity": {
-            "podAntiAffinity": {REQUIRED: [{"topologyKey": HOSTNAME, "labelSelector": BROKER_SELECTOR}]},
-            "nodeAffinity": {
-                REQUIRED: {
-                    "nodeSelectorTerms": [
-                        {"matchExpressions": [{"key": "domain", "operator": "In", "values": ["data"]}]}
-                    ]
-                }
-            },
-        },
-    },
-)
 CONFIG = "spec.rabbitmq.additionalConfig"
 APART = f"spec.affinity.podAntiAffinity.{REQUIRED}"
 TERMS = f"spec.affinity.nodeAffinity.{REQUIRED}.nodeSelectorTerms"

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from policies.resources import Resource
-from tests.unit.policies.conftest import Case, kubernetes
+from tests.common.policies.pack import Case, kubernetes
 
 NODES = {"nodes": {"other": "2"}, "cpu": {"other": "1"}, "memory": {"other": "1Gi"}}
 

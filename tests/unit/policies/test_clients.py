@@ -6,8 +6,8 @@ import pytest
 
 from policies.resources import Resource
 from policies.rules.clients import CONSUMES, LISTENS, PUBLISHES, SENDS
-from tests.unit.policies.conftest import Case, changed, kubernetes, make_resource, messages
-from tests.unit.policies.test_queues import binding, exchange, queue
+from tests.common.policies.pack import Case, changed, kubernetes, make_resource, messages
+from tests.common.policies.queues import binding, exchange, queue
 
 QUEUE = queue("work")
 EXCHANGE = exchange("direct")

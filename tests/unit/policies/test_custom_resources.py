@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 
 from policies.resources import UNKNOWN, Resource, Stack
-from tests.unit.cli.preview.steps import nest
-from tests.unit.policies.conftest import Case, aws, kubernetes, make_resource, messages, reports, rule
+from tests.common.cli.steps import nest
+from tests.common.policies.pack import Case, aws, kubernetes, make_resource, messages, reports, rule
 
 GROUPS = {
     "RabbitmqCluster": "rabbitmq.com",

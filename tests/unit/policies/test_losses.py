@@ -7,8 +7,8 @@ import pytest
 from eco2._routing.findings import group_problems, list_problems
 from eco2._routing.objects import Binding, Declared, Exchange, Policy
 from eco2._routing.vhost import VhostModel
-from tests.unit.policies import topologies
-from tests.unit.policies.test_findings import EVENTS, check, delay, queue
+from tests.common.policies import topologies
+from tests.common.policies.findings import EVENTS, check, delay, queue
 
 DAY = 86_400_000
 REFUSING: dict[str, Any] = {"max_length": 2, "overflow": "reject-publish"}

@@ -3,9 +3,9 @@
 import pytest
 
 from policies.resources import Resource
-from tests.unit.policies.conftest import Case, changed, kubernetes, messages
-from tests.unit.policies.test_brokers import BROKER_SELECTOR, CLUSTER
-from tests.unit.policies.test_network import MONITOR, PROMETHEUS, SERVER, SERVER_POLICY, SERVICE
+from tests.common.policies.brokers import BROKER_SELECTOR, CLUSTER
+from tests.common.policies.network import MONITOR, PROMETHEUS, SERVER, SERVER_POLICY, SERVICE
+from tests.common.policies.pack import Case, changed, kubernetes, messages
 
 WATCHED = "require-watched-monitors"
 MEASURABLE = "require-measurable-pods"

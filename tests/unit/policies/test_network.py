@@ -1,48 +1,27 @@
 """Tests the rules for NetworkPolicies and Services, on a namespace with one server that Prometheus scrapes."""
 
-from typing import Any
-
 import pytest
 
-from policies.resources import Resource
-from tests.unit.policies.conftest import Case, changed, kubernetes, make_resource
+from tests.common.policies.network import (
+    EVERYBODY,
+    FOR_ANYBODY,
+    LABELS,
+    MONITOR,
+    PROMETHEUS,
+    PUBLIC,
+    RANGES,
+    SERVER,
+    SERVER_POLICY,
+    SERVICE,
+    annotated,
+    policy,
+)
+from tests.common.policies.pack import Case, changed, kubernetes, make_resource
 
-LABELS = {"app": "server"}
 NAMESPACE = make_resource("kubernetes:core/v1:Namespace", "scan", {"metadata": {"name": "scan"}})
-PROMETHEUS = kubernetes("Prometheus", "prometheus", {"podMetadata": {"labels": {"app": "p"}}}, namespace="monitoring")
-
-
-def policy(name: str, spec: dict[str, Any]) -> Resource:
-    return kubernetes("NetworkPolicy", name, spec)
 
 
 DEFAULT_DENY = policy("closed", {"podSelector": {}, "policyTypes": ["Ingress", "Egress"]})
-PEER = {
-    "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "monitoring"}},
-    "podSelector": {"matchLabels": {"app": "p"}},
-}
-SERVER_POLICY = policy(
-    "server",
-    {
-        "podSelector": {"matchLabels": LABELS},
-        "policyTypes": ["Ingress", "Egress"],
-        "ingress": [{"from": [PEER], "ports": [{"port": 9000}]}],
-        "egress": [{"to": [PEER], "ports": [{"port": 443}]}],
-    },
-)
-CONTAINER = {"name": "server", "ports": [{"name": "metrics", "containerPort": 9000}]}
-SERVER = kubernetes(
-    "Deployment", "server", {"template": {"metadata": {"labels": LABELS}, "spec": {"containers": [CONTAINER]}}}
-)
-SERVICE = kubernetes(
-    "Service",
-    "server",
-    {"selector": LABELS, "ports": [{"name": "metrics", "port": 80, "targetPort": "metrics"}]},
-    labels=LABELS,
-)
-MONITOR = kubernetes(
-    "ServiceMonitor", "server", {"selector": {"matchLabels": LABELS}, "endpoints": [{"port": "metrics"}]}
-)
 SCRAPED = (SERVER, SERVICE, MONITOR, PROMETHEUS)
 WATCHED = changed(PROMETHEUS, "spec.serviceMonitorSelector", {"matchLabels": {"release": "ours"}})
 TAKEN_UP = changed(MONITOR, "metadata.labels", {"release": "ours"})
@@ -68,21 +47,13 @@ WAY_OUT = kubernetes(
     namespace="monitoring",
 )
 CALLED = (NAMESPACE, CLIENT, SERVER, SERVICE)
-EVERYBODY = [{"ipBlock": {"cidr": "0.0.0.0/0"}}]
-PUBLIC = changed(SERVICE, "spec.type", "LoadBalancer")
-FOR_ANYBODY = changed(SERVER_POLICY, "spec.ingress.0.from", EVERYBODY)
 HALVES = ["0.0.0.0/1", "128.0.0.0/1"]
 FOR_THE_NODES = changed(SERVER_POLICY, "spec.ingress.0.from", [{"ipBlock": {"cidr": "10.0.0.0/16"}}])
-RANGES = "spec.loadBalancerSourceRanges"
 FOR_AN_OFFICE = changed(PUBLIC, RANGES, ["203.0.113.0/24"])
 ON_NODES = changed(SERVICE, "spec.type", "NodePort")
 KEEPS_ADDRESSES = changed(ON_NODES, "spec.externalTrafficPolicy", "Local")
 CERTIFIED = {"service.beta.kubernetes.io/aws-load-balancer-ssl-cert": "arn:certificate"}
 SECURED_PORTS = "service.beta.kubernetes.io/aws-load-balancer-ssl-ports"
-
-
-def annotated(annotations: dict[str, str]) -> Resource:
-    return changed(PUBLIC, "metadata.annotations", annotations)
 
 
 CASES = [

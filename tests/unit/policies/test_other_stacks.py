@@ -8,8 +8,9 @@ from pathlib import Path
 import pytest
 
 from policies.resources import Stack
-from tests.unit.conftest import ROOT, record, stack_config
-from tests.unit.policies.conftest import as_stack, changed, kubernetes, messages, recorded_stack, violations_by_rule
+from tests.common.policies.pack import as_stack, changed, kubernetes, messages, recorded_stack, violations_by_rule
+from tests.common.recording import record
+from tests.common.stacks import ROOT, stack_config
 
 
 def run_example(root: Path, stack: str, **overlay: str) -> Stack:

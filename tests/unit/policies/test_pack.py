@@ -16,9 +16,9 @@ from policies.readme import README, updated_readme
 from policies.registry import RULES
 from policies.resources import UNKNOWN, Resource, Stack
 from policies.rule import Setting, Violations, rule
-from tests.unit.conftest import SECRET, SPECIAL
-from tests.unit.policies.conftest import kubernetes
-from tests.unit.policies.conftest import rule as named
+from tests.common.policies.pack import kubernetes
+from tests.common.policies.pack import rule as named
+from tests.common.recording import SECRET, SPECIAL
 
 QUEUE = kubernetes("Queue", "scan-vision", {"type": "classic", "password": "hidden"}, secrets=["spec.password"])
 

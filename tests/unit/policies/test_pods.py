@@ -9,7 +9,7 @@ from infra.library.kubernetes.cluster import Images
 from policies.resources import Resource
 from policies.rules.clients import CONSUMES
 from policies.rules.images import full_repository_name, is_approved, limit_image_registries
-from tests.unit.policies.conftest import Case, changed, kubernetes, messages
+from tests.common.policies.pack import Case, changed, kubernetes, messages
 
 LABELS = {"app": "worker"}
 PINNED = f"rabbitmq@sha256:{'0' * 64}"

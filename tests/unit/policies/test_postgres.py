@@ -6,7 +6,7 @@ import pytest
 
 from policies.resources import Resource
 from policies.rules.data import FORM
-from tests.unit.policies.conftest import Case, kubernetes, make_resource, messages
+from tests.common.policies.pack import Case, kubernetes, make_resource, messages
 
 
 def database(instances: int, awaited: int = 0, **spec: Any) -> Resource:

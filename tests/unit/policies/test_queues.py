@@ -6,19 +6,15 @@ import pytest
 
 from policies.celery_apps import TASKS
 from policies.resources import UNKNOWN, Resource, Stack
-from policies.rules.queues import ARCHIVE, DEAD, DELAY, MILLISECONDS_A_DAY
-from tests.unit.policies.conftest import Case, changed, kubernetes, messages, reports, rule
-from tests.unit.policies.topologies import plain, within
+from policies.rules.queues import ARCHIVE, DELAY, MILLISECONDS_A_DAY
+from tests.common.policies.pack import Case, changed, kubernetes, messages, reports, rule
+from tests.common.policies.queues import DEAD_WORK, binding, exchange, queue
+from tests.common.policies.topologies import plain, within
 
 WORK = "work"
-DEAD_WORK = f"{DEAD}work"
 ARCHIVED = f"{ARCHIVE}work"
 LATER = f"{DELAY}10s"
 SAFE = {"dead-letter-strategy": "at-least-once", "overflow": "reject-publish", "max-length-bytes": 1024}
-
-
-def queue(name: str, **spec: Any) -> Resource:
-    return kubernetes("Queue", name, {"name": name, "vhost": "v", "type": "quorum", "durable": True, **spec})
 
 
 def policy(name: str, applies_to: str = "quorum_queues", **definition: Any) -> Resource:
@@ -26,15 +22,6 @@ def policy(name: str, applies_to: str = "quorum_queues", **definition: Any) -> R
     return kubernetes(
         "Policy", name, {**spec, "definition": {key.replace("_", "-"): value for key, value in definition.items()}}
     )
-
-
-def binding(source: str, destination: str, key: str = "") -> Resource:
-    spec = {"vhost": "v", "source": source, "destination": destination, "destinationType": "queue", "routingKey": key}
-    return kubernetes("Binding", f"{source}-{destination}", spec)
-
-
-def exchange(name: str, kind: str = "direct") -> Resource:
-    return kubernetes("Exchange", name, {"vhost": "v", "name": name, "type": kind})
 
 
 def dead_letter_settings(key: str | None, to: str = "dlx") -> dict[str, Any]:

@@ -6,9 +6,9 @@ import pytest
 from pulumi.runtime import rpc
 
 from policies.resources import Resource
-from tests.unit.conftest import SECRET, SPECIAL
-from tests.unit.policies.conftest import make_resource
-from tests.unit.policies.topologies import analyze
+from tests.common.policies.pack import make_resource
+from tests.common.policies.topologies import analyze
+from tests.common.recording import SECRET, SPECIAL
 
 
 def resource(kind: str, name: str, **inputs: Any) -> Resource:

@@ -6,8 +6,8 @@ import pytest
 
 from policies.resources import UNKNOWN, Resource
 from policies.rules.clients import CONSUMES
-from tests.unit.policies.conftest import Case, changed, kubernetes, make_resource, messages
-from tests.unit.policies.test_queues import DEAD_WORK, queue
+from tests.common.policies.pack import Case, changed, kubernetes, make_resource, messages
+from tests.common.policies.queues import DEAD_WORK, queue
 
 LABELS = {"app": "server"}
 CONTAINER = "spec.template.spec.containers.0"

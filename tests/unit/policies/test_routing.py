@@ -14,17 +14,26 @@ from policies.resources import Resource
 from policies.rules.editions import CURRENT_EDITION
 from policies.stack_settings import list_stack_names, load_settings
 from policies.topology.vhosts import EXISTING_EXCHANGES
-from tests.unit.conftest import SECRET, SPECIAL
-from tests.unit.policies.conftest import Case, changed, messages
-from tests.unit.policies.topologies import analyze, binding, exchange, plain, policy, queue, shop, within
+from tests.common.policies.pack import Case, changed, messages
+from tests.common.policies.topologies import (
+    BROKER,
+    DUPLICATE,
+    IGNORED,
+    INVALID,
+    LOOP,
+    LOSS,
+    analyze,
+    binding,
+    exchange,
+    plain,
+    policy,
+    queue,
+    shop,
+    within,
+)
+from tests.common.recording import SECRET, SPECIAL
 
-INVALID = "require-valid-topology"
-DUPLICATE = "forbid-duplicate-declarations"
-IGNORED = "forbid-ignored-settings"
-LOSS = "forbid-message-loss"
-LOOP = "forbid-message-loops"
 TOPOLOGY = "eco2:topology:Topology"
-BROKER = plain("RabbitmqCluster", "mq")
 TOPIC = exchange("dead", "topic")
 WAIT = policy("parked", message_ttl=5000, dead_letter_exchange="events")
 

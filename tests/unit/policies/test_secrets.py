@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 
 from policies.resources import Resource
-from tests.unit.conftest import ROOT, read_config
-from tests.unit.policies.conftest import Case, kubernetes, messages
+from tests.common.policies.pack import Case, kubernetes, messages
+from tests.common.stacks import ROOT, read_config
 
 REFERENCE = {"name": "REDIS_PASSWORD", "valueFrom": {"secretKeyRef": {"name": "redis", "key": "password"}}}
 

@@ -13,9 +13,10 @@ from infra import Exchange, Queue, RabbitMQ, Vhost
 from infra.library.rabbitmq.versions import NEWEST_IMAGE
 from policies.resources import Resource
 from policies.topology.vhosts import read_series
-from tests.unit.conftest import ROOT, record
-from tests.unit.policies.conftest import as_stack, changed
-from tests.unit.policies.topologies import analyze, binding, broker, exchange, policy, queue, shop
+from tests.common.policies.pack import as_stack, changed
+from tests.common.policies.topologies import analyze, binding, broker, exchange, policy, queue, shop
+from tests.common.recording import record
+from tests.common.stacks import ROOT
 
 RULES = ("require-valid-topology", "forbid-ignored-settings", "forbid-message-loss")
 OLD = broker("rabbitmq:4.2.9-management")

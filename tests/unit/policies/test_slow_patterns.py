@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 from eco2._routing import patterns
-from tests.unit.policies.topologies import analyze, policy, queue, shop
+from tests.common.policies.topologies import analyze, policy, queue, shop
 
 NAME = "notifications_for_customers_in_the_european_union"
 SLOW = [

@@ -4,12 +4,7 @@ import pytest
 
 from policies.registry import RULES
 from policies.stack_settings import list_stack_names, load_settings, setting_errors
-from tests.unit.policies.conftest import recorded_stack, violations_by_rule
-
-
-def describe_violations(stack: str, **overlay: str) -> list[str]:
-    violations = violations_by_rule(recorded_stack(stack, **overlay), stack)
-    return [report.message for reports in violations.values() for report in reports]
+from tests.common.policies.pack import describe_violations
 
 
 @pytest.mark.parametrize("stack", ["dev", "prod"])

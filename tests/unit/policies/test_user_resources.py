@@ -8,18 +8,11 @@ from policies.judging import evaluate_rule, find_stale_exemptions
 from policies.registry import RULES
 from policies.resources import UNKNOWN, Resource, Stack
 from policies.stack_settings import setting_errors
-from tests.unit.policies.conftest import aws, changed, make_resource, messages, reports, rule, violations_by_rule
+from tests.common.policies.pack import aws, changed, declared, messages, reports, rule, violations_by_rule
 
 LABELS = {"app": "web"}
 OWN_ECR = "111122223333.dkr.ecr.eu-west-1.amazonaws.com/eco2-app"
 OTHER_ECR = OWN_ECR.replace("1111", "9999")
-
-
-def declared(token: str, *secrets: str, name: str = "web", **properties: Any) -> Resource:
-    if not token.startswith("aws:"):
-        token = f"kubernetes:{token}"
-        properties = {"metadata": {"name": name, "namespace": "shop"}, **properties}
-    return make_resource(token, name, properties, secrets, urn=f"urn:pulumi:prod::eco2::{token}::{name}")
 
 
 def deployment(*secrets: str, kind: str = "Deployment", name: str = "web", **container: Any) -> Resource:

@@ -5,8 +5,8 @@ import pytest
 from app.state.record import Reason
 from app.steps.download import download_photo
 from app.steps.running import StepFailed
+from tests.common.app.photo_site import site  # noqa: F401
 from tests.common.platforms import linux_only
-from tests.unit.app.photos.test_download import site  # noqa: F401
 
 
 @linux_only

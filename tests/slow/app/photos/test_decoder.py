@@ -22,11 +22,11 @@ from app.photos.pictures import prepare_photo
 from app.photos.pool import MAIN_LIMITS, SPARE_LIMITS, DecoderPool
 from app.photos.refusals import DecoderUnavailable
 from app.runtime.health import LoopHealth
+from tests.common.app.forms import encoded
 from tests.common.clients import ROOT, wait_for
 from tests.common.platforms import linux_only
 from tests.common.processes import list_decoders, process_seconds
 from tests.data.costly_photos import slow_jpeg, tall_png
-from tests.slow.app.photos.test_pictures import encoded
 
 pytestmark = linux_only
 

@@ -13,6 +13,7 @@ from PIL import Image, ImageDraw, ImageFilter, PngImagePlugin
 from app.api.problems import Problem
 from app.photos.heif import is_truncated
 from app.photos.pictures import LONGEST_SIDE, prepare_photo
+from tests.common.app.forms import encoded
 
 ORIENTATION = 0x0112
 GPS = 0x8825
@@ -20,13 +21,6 @@ ALTITUDE_REFERENCE = 5
 EXIF_BYTE = 1
 EXIF_TEXT = 2
 MEGABYTE = 1_000_000
-
-
-def encoded(picture: Image.Image, format: str, **options: object) -> io.BytesIO:
-    file = io.BytesIO()
-    picture.save(file, format, **options)
-    file.seek(0)
-    return file
 
 
 def decoded(jpeg: bytes) -> Image.Image:

@@ -14,8 +14,8 @@ from app.photos.decoder import Decoder
 from app.photos.pictures import prepare_photo
 from app.photos.pool import MAIN_LIMITS, SPARE_LIMITS
 from app.photos.refusals import LARGE
+from tests.common.app.forms import encoded
 from tests.common.platforms import linux_only
-from tests.slow.app.photos.test_pictures import encoded
 
 pytestmark = linux_only
 

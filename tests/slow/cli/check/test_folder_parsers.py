@@ -15,11 +15,10 @@ from eco2._cli.check.kustomize import Build, Loader
 from eco2._cli.check.placeholders import quote_placeholders
 from eco2._cli.check.reader import Reader
 from eco2._cli.check.results import Results
+from tests.common.cli.check import check as check
+from tests.common.cli.check import write_files
+from tests.common.cli.samples import MANIFESTS, NO_ROUTE, TEXTS, inside, seeded
 from tests.common.documents import replace_one_value
-from tests.slow.cli.check.test_parsers import TEXTS, seeded
-from tests.unit.cli.check.conftest import check as check
-from tests.unit.cli.check.conftest import write_files
-from tests.unit.cli.check.samples import MANIFESTS, NO_ROUTE, inside
 
 quick = settings(seeded, max_examples=30)
 HEAD = {"apiVersion": "rabbitmq.com/v1beta1", "kind": "Queue", "metadata": {"name": "work"}}

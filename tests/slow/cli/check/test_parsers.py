@@ -4,14 +4,15 @@ import json
 
 import pytest
 import yaml
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from eco2._cli.check.yaml_file import parse_yaml
 from eco2._routing.json_file import parse_json
+from tests.common.cli.check import check as check
+from tests.common.cli.samples import TEXTS, seeded
 from tests.common.clients import ROOT
 from tests.common.documents import replace_one_value
-from tests.unit.cli.check.conftest import check as check
 
 DATA = ROOT / "tests" / "data"
 MANIFESTS = list(filter(None, yaml.safe_load_all((DATA / "topology.yaml").read_text())))
@@ -19,13 +20,11 @@ SAMPLES = {
     "definitions": json.loads((DATA / "definitions.json").read_bytes()),
     "manifests": {"kind": "List", "items": MANIFESTS},
 }
-TEXTS = st.text('{}"\\\n:#a1 é', max_size=5)
 VALUES = st.recursive(
     st.none() | st.booleans() | st.integers() | TEXTS,
     lambda inner: st.lists(inner, max_size=2) | st.dictionaries(TEXTS, inner, max_size=2),
     max_leaves=5,
 )
-seeded = settings(derandomize=True, deadline=None, suppress_health_check=list(HealthCheck))
 
 
 @seeded

@@ -10,8 +10,8 @@ import pytest
 
 from eco2._cli.check.inputs import check_inputs
 from eco2._routing.acceptance import identify
-from tests.unit.cli.check.conftest import write_files
-from tests.unit.cli.check.samples import MANIFESTS, SOUND, UNRELATED, VHOSTS, inside, manifest
+from tests.common.cli.check import write_files
+from tests.common.cli.samples import MANIFESTS, SOUND, UNRELATED, VHOSTS, inside, manifest
 
 SEEDS = range(27)
 SERVICES = ("orders", "order-acceptance", "test-results", "dev-portal", "eu-tax", "billing")

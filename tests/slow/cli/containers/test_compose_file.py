@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.slow import variants
-from tests.unit.cli.containers.test_compose_file import FILES, project
-from tests.unit.conftest import run_stack
+from tests.common.cli.compose_project import FILES, project
+from tests.common.infra import variants
+from tests.common.stacks import run_stack
 
 
 @pytest.mark.parametrize("images", FILES)

@@ -15,9 +15,9 @@ from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, Object, labels_of, name_of
 from infra.library.celery.arguments import Worker
 from infra.library.engine.rollback import ROLLED_BACK_TO
-from tests.slow.infra.library.test_celery_whole_app import MIGRATE, container, peers, shop
-from tests.unit.conftest import Recording, record
-from tests.unit.infra.library.test_celery_app import IMAGE, app, existing_broker
+from tests.common.infra.celery_app import IMAGE, app, existing_broker
+from tests.common.infra.whole_app import MIGRATE, container, peers, shop
+from tests.common.recording import Recording, record
 
 LOGS = {
     "shop-web": "2026-01-01T00:00:01.000000001Z sent\n2026-01-01T00:00:03.000000000Z shown\x1b\n",

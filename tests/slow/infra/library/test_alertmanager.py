@@ -14,8 +14,9 @@ from infra import AlertReceivers, Monitoring
 from infra.config import settings
 from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.flows import INTERNET
-from tests.slow import variants
-from tests.unit.conftest import PINNED, UNSET, Recording, record, run_stack, stack_config
+from tests.common.infra import variants
+from tests.common.recording import Recording, record
+from tests.common.stacks import PINNED, UNSET, run_stack, stack_config
 
 TOKEN = variants.RECEIVER_TOKEN
 WEBHOOK = f"https://pager.example/{TOKEN}"

@@ -6,8 +6,8 @@ import pulumi
 import pytest
 
 from infra import Flower, HTTPRoute, Ingress, Web
-from tests.unit.conftest import Recording, record
-from tests.unit.infra.library.test_celery_app import app
+from tests.common.infra.celery_app import app
+from tests.common.recording import Recording, record
 
 ALB = "alb.ingress.kubernetes.io/"
 CLASS = "kubernetes.io/ingress.class"

@@ -8,8 +8,8 @@ from hypothesis import given, settings
 from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.model import draw_topology
 from tests.common.documents import replace_one_value
-from tests.unit.infra.library.test_definitions_file import TEXT, read
-from tests.unit.infra.library.test_definitions_file import file as file
+from tests.common.infra.definitions_file import TEXT, read
+from tests.common.infra.definitions_file import file as file
 
 
 @settings(derandomize=True, deadline=None, max_examples=300)

@@ -13,8 +13,8 @@ from pulumi import Output
 import infra as eco2
 from infra.library.engine.checks import SettingsError
 from tests.certificates import Authority
-from tests.unit.conftest import Recording, record
-from tests.unit.infra.library.input_examples import EXAMPLES, MARK, plain_app
+from tests.common.infra.input_examples import EXAMPLES, MARK, plain_app
+from tests.common.recording import Recording, record
 
 Replace = Callable[[str, Any], Any]
 """Takes an argument's name, such as ``Web.host``, and its value. Returns the value to pass."""

@@ -1,8 +1,8 @@
 """Tests that the checkers' exceptions name objects that a stack really has."""
 
 from infra.library.kubernetes.exceptions import EXEMPT
-from tests.slow import variants
-from tests.unit.conftest import run_stack
+from tests.common.infra import variants
+from tests.common.stacks import run_stack
 
 
 def test_exemptions_annotate_only_their_objects() -> None:

@@ -13,9 +13,10 @@ from infra.library.kubernetes.operators import WEBHOOK_KINDS, adapted, topology_
 from infra.library.kubernetes.releases import MetricsEndpoint
 from infra.library.rabbitmq.component import RabbitMQ
 from infra.library.rabbitmq.operators import DEFAULT_RELEASES, load_releases
-from tests.unit.conftest import CLUSTER_OPERATOR, PINNED, Recording, record, run_stack
-from tests.unit.infra.library.test_operators import container, env
-from tests.unit.policies.conftest import as_stack, violations_by_rule
+from tests.common.infra.operators import container, env
+from tests.common.policies.pack import as_stack, violations_by_rule
+from tests.common.recording import Recording, record
+from tests.common.stacks import CLUSTER_OPERATOR, PINNED, run_stack
 
 CLUSTER = "rabbitmq-cluster-operator"
 TOPOLOGY = "messaging-topology-operator"

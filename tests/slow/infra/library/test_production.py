@@ -4,7 +4,8 @@ import pulumi
 import pytest
 
 from infra import AlertReceivers, Backups, Bucket, Monitoring, PostgreSQL, RabbitMQ
-from tests.unit.conftest import UNSET, record
+from tests.common.recording import record
+from tests.common.stacks import UNSET
 
 PINNED = {f"eco2:{key}": value for key, value in UNSET.items() if "Manifest" in key}
 PRODUCTION = PINNED | {"eco2:production": True}

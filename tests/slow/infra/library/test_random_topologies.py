@@ -14,9 +14,9 @@ from eco2._routing.settings import CLASSIC, QUORUM
 from eco2._routing.vhost import VhostModel
 from infra import Binding, Exchange, Policy, Queue, RabbitMQ, Vhost
 from infra.library.engine.checks import SettingsError
+from tests.common.recording import record
 from tests.containers.support.fixes import follow_fixes
 from tests.containers.support.random_topologies import drop_refused, generate_objects
-from tests.unit.conftest import record
 
 BATCH = 100
 

@@ -2,8 +2,9 @@
 
 import pytest
 
-from tests.unit.conftest import Recording, run_stack
-from tests.unit.infra.library.test_redis_replicated import allowed_ingress, env
+from tests.common.infra.replicated_redis import allowed_ingress, env
+from tests.common.recording import Recording
+from tests.common.stacks import run_stack
 
 
 @pytest.fixture(scope="module")

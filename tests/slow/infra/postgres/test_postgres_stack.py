@@ -11,9 +11,10 @@ from eco2._cli.pin import pin
 from infra.config import settings
 from infra.library.engine.checks import SettingsError
 from infra.services.postgres import guards
-from tests.slow import variants
-from tests.unit.conftest import UNSET, Recording, record, run_stack, stack_config
-from tests.unit.policies.conftest import as_stack, violations_by_rule
+from tests.common.infra import variants
+from tests.common.policies.pack import as_stack, violations_by_rule
+from tests.common.recording import Recording, record
+from tests.common.stacks import UNSET, run_stack, stack_config
 
 HA_SETTINGS = {"highAvailability": True}
 MODES: dict[str, dict[str, Any]] = {

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from tests.unit.conftest import run_stack
-from tests.unit.infra.services.test_alert_rules import CASES, AlertCase, run_alert_case, series, spec
+from tests.common.infra.alert_cases import CASES, AlertCase, run_alert_case, series, spec
+from tests.common.stacks import run_stack
 
 
 @functools.cache

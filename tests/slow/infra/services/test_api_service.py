@@ -6,9 +6,8 @@ import pytest
 
 from infra.config import settings
 from infra.library.engine.checks import SettingsError
-from tests.slow import variants
-from tests.unit.conftest import Recording, record, run_stack, stack_config
-from tests.unit.infra.services.test_api_service import (
+from tests.common.infra import variants
+from tests.common.infra.api_service import (
     ARN,
     AWS,
     OFFICE,
@@ -18,7 +17,9 @@ from tests.unit.infra.services.test_api_service import (
     service,
     warnings,
 )
-from tests.unit.policies.conftest import as_stack, messages, rule, violations_by_rule
+from tests.common.policies.pack import as_stack, messages, rule, violations_by_rule
+from tests.common.recording import Recording, record
+from tests.common.stacks import run_stack, stack_config
 
 ISSUER = {"authIssuer": "https://i.example", "authAudience": "eco2", "authJwksUri": "https://i.example/jwks.json"}
 AS_DOCUMENTED = ISSUER | {

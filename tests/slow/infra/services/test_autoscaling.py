@@ -7,10 +7,11 @@ import pytest
 
 from app import topology
 from infra.library.engine.checks import SettingsError
-from tests.slow import variants
-from tests.unit.conftest import RecordedResource, Recording, run_stack
-from tests.unit.infra.config.test_settings import load
-from tests.unit.infra.services.test_network import peers_and_ports
+from tests.common.infra import variants
+from tests.common.infra.network import peers_and_ports
+from tests.common.infra.settings import load
+from tests.common.recording import RecordedResource, Recording
+from tests.common.stacks import run_stack
 
 CPU = ("scan-api", "scan-worker")
 KINDS = ("HorizontalPodAutoscaler", "ScaledObject", "TriggerAuthentication")

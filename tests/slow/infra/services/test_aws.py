@@ -5,8 +5,9 @@ import sys
 
 import pytest
 
-from tests.unit.conftest import ROOT, STORES, Recording, run_stack
-from tests.unit.infra.services.test_aws import NODES_AND_PODS
+from tests.common.infra.services import NODES_AND_PODS
+from tests.common.recording import Recording
+from tests.common.stacks import ROOT, STORES, run_stack
 
 
 @pytest.fixture

@@ -8,9 +8,10 @@ import pytest
 from infra.config import settings
 from infra.library.engine.checks import SettingsError
 from infra.library.postgres.backups import Bucket
-from tests.slow import variants
-from tests.unit.conftest import AWS_BACKUPS, STORES, RecordedResource, Recording, record, run_stack, stack_config
-from tests.unit.policies.conftest import as_stack, violations_by_rule
+from tests.common.infra import variants
+from tests.common.policies.pack import as_stack, violations_by_rule
+from tests.common.recording import RecordedResource, Recording, record
+from tests.common.stacks import AWS_BACKUPS, STORES, run_stack, stack_config
 
 NEW_BUCKET = "postgres-backups-id"
 """The name that the recording engine gives the bucket."""

@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from tests.unit.conftest import AWS_BACKUPS, ROOT, STORES, Recording, run_stack
+from tests.common.recording import Recording
+from tests.common.stacks import AWS_BACKUPS, ROOT, STORES, run_stack
 
 POLICY = json.loads((ROOT / "infra" / "services" / "aws" / "permissions.json").read_text())
 BACKUPS = json.loads((ROOT / "infra" / "services" / "aws" / "permissions-backups.json").read_text())

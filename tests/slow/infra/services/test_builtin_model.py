@@ -11,13 +11,12 @@ from infra.config.services import Model
 from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.flows import Addresses, Flow
 from infra.services.flows import SCAN_WORKER, flows
-from tests.unit.conftest import Recording, record, run_stack, stack_config
-from tests.unit.policies.conftest import recorded_stack, violations_by_rule
+from tests.common.infra.services import BUILTIN, IMAGE, NO_KEY
+from tests.common.policies.pack import recorded_stack, violations_by_rule
+from tests.common.recording import Recording, record
+from tests.common.stacks import run_stack, stack_config
 
 NAME = "builtin-model"
-IMAGE = f"registry.example/eco2-app:model-1@sha256:{'2' * 64}"
-NO_KEY = {"modelApiKey": defaults()["modelApiKey"]}
-BUILTIN: dict[str, Any] = {"model": "builtin", "modelImage": IMAGE, **NO_KEY}
 
 
 @pytest.fixture

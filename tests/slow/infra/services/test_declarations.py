@@ -12,10 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.conftest import ROOT, Recording
-from tests.unit.infra.services.test_network import peers_and_ports
-from tests.unit.infra.services.test_services import container, env
-from tests.unit.policies.conftest import as_stack, violations_by_rule
+from tests.common.infra.network import peers_and_ports
+from tests.common.infra.services import container, env
+from tests.common.policies.pack import as_stack, violations_by_rule
+from tests.common.recording import Recording
+from tests.common.stacks import ROOT
 
 COLLECTOR = "http://collector.tracing.svc:4318"
 ADDITIONS = {
@@ -37,7 +38,8 @@ for name, namespace, env in (("added-worker", SCAN, redis_env(platform)), ("adde
 """
 RECORD = f"""
 import pathlib, pickle, runpy
-from tests.unit.conftest import record, stack_config
+from tests.common.recording import record
+from tests.common.stacks import stack_config
 
 config = stack_config("dev", istio=True, otlpEndpoint={COLLECTOR!r}, workerScaling="keda")
 recording = record(lambda: runpy.run_path("program.py"), config)

@@ -8,9 +8,10 @@ import pytest
 from infra.config import settings
 from infra.library.engine.checks import SettingsError
 from tests.certificates import Authority
-from tests.slow import variants
-from tests.unit.conftest import Recording, record, run_stack, stack_config
-from tests.unit.policies.conftest import as_stack, violations_by_rule
+from tests.common.infra import variants
+from tests.common.policies.pack import as_stack, violations_by_rule
+from tests.common.recording import Recording, record
+from tests.common.stacks import run_stack, stack_config
 
 UNPINNED = {
     **dict.fromkeys(("clusterOperatorManifestSha256", "topologyOperatorManifestSha256"), ""),

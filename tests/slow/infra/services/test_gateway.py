@@ -5,9 +5,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.slow import variants
-from tests.unit.conftest import RecordedResource, Recording, run_stack
-from tests.unit.infra.services.test_gateway import configuration, pod, public_service, upstreams
+from tests.common.infra import variants
+from tests.common.infra.gateway import configuration, pod, public_service, upstreams
+from tests.common.recording import RecordedResource, Recording
+from tests.common.stacks import run_stack
 
 
 @pytest.fixture

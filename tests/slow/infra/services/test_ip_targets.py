@@ -5,9 +5,10 @@ import re
 import pytest
 
 from infra.library.engine.checks import SettingsError
-from tests.slow import variants
-from tests.unit.conftest import Recording, run_stack
-from tests.unit.infra.services.test_api_service import AWS, OFFICE, PRIVATE, aws_annotations, exposure, service
+from tests.common.infra import variants
+from tests.common.infra.api_service import AWS, OFFICE, PRIVATE, aws_annotations, exposure, service
+from tests.common.recording import Recording
+from tests.common.stacks import run_stack
 
 BY_IP = variants.LOAD_BALANCER_CONTROLLER | {"apiLoadBalancerTargets": "ip"}
 GATES = ("elbv2.k8s.aws/pod-readiness-gate-inject", "eks.amazonaws.com/pod-readiness-gate-inject")

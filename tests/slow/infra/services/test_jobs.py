@@ -2,9 +2,10 @@
 
 import pytest
 
-from tests.slow import variants
-from tests.unit.conftest import Recording, run_stack
-from tests.unit.infra.services.test_jobs import JOBS, job
+from tests.common.infra import variants
+from tests.common.infra.services import JOBS, job
+from tests.common.recording import Recording
+from tests.common.stacks import run_stack
 
 
 @pytest.mark.parametrize("name", JOBS)

@@ -9,8 +9,9 @@ from app import topology
 from app.settings import EventsWorkerSettings, OutboxSettings
 from infra.library.engine.checks import SettingsError
 from infra.services.broker import after
-from tests.slow import variants
-from tests.unit.conftest import ROOT, RecordedResource, Recording, record, run_stack
+from tests.common.infra import variants
+from tests.common.recording import RecordedResource, Recording, record
+from tests.common.stacks import ROOT, run_stack
 
 CONNECT_IMAGE = variants.KAFKA["kafkaConnectImage"]
 CLIENTS = ("kafka-connect", "outbox", "events-worker")

@@ -13,8 +13,9 @@ from infra.library.kubernetes.flows import INTERNET
 from infra.library.rabbitmq.cluster import CONSUMER_TIMEOUT_MS
 from infra.services import builtin_model
 from infra.services.flows import PODS, WEBHOOK_WORKER, flows
-from tests.slow.infra.services.test_builtin_model import BUILTIN
-from tests.unit.conftest import Recording, record, run_stack, stack_config
+from tests.common.infra.services import BUILTIN
+from tests.common.recording import Recording, record
+from tests.common.stacks import run_stack, stack_config
 
 OLLAMA = "http://ollama.ai.svc:11434/v1"
 RESTRICTED = {"modelCidrs": "203.0.113.0/24"}

@@ -2,9 +2,10 @@
 
 import pytest
 
-from tests.slow import variants
-from tests.unit.conftest import STORES, RecordedResource, Recording, run_stack
-from tests.unit.infra.services.test_monitoring import monitored
+from tests.common.infra import variants
+from tests.common.infra.services import monitored
+from tests.common.recording import RecordedResource, Recording
+from tests.common.stacks import STORES, run_stack
 
 
 @pytest.fixture

@@ -4,9 +4,9 @@ from infra.services import namespaces
 from infra.services.flows import (
     USE_POSTGRES,
 )
-from tests.slow import variants
-from tests.unit.conftest import run_stack
-from tests.unit.infra.services.test_network import peers_and_ports, policies
+from tests.common.infra import variants
+from tests.common.infra.network import peers_and_ports, policies
+from tests.common.stacks import run_stack
 
 
 def test_external_in_cluster_postgres_is_allowed_by_namespace() -> None:

@@ -2,8 +2,9 @@
 
 import pytest
 
-from tests.slow import variants
-from tests.unit.conftest import Recording, run_stack
+from tests.common.infra import variants
+from tests.common.recording import Recording
+from tests.common.stacks import run_stack
 
 BEAT = "celery-beat"
 

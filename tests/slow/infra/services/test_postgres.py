@@ -4,9 +4,10 @@ from typing import Any
 
 import pytest
 
-from tests.slow import variants
-from tests.unit.conftest import Recording, run_stack
-from tests.unit.infra.services.test_postgres import POSTGRES
+from tests.common.infra import variants
+from tests.common.infra.services import POSTGRES_SERVER
+from tests.common.recording import Recording
+from tests.common.stacks import run_stack
 
 
 @pytest.mark.parametrize(
@@ -14,7 +15,7 @@ from tests.unit.infra.services.test_postgres import POSTGRES
 )
 def test_config_change_restarts_postgres(overlay: dict[str, Any], dev: Recording) -> None:
     before, after = (
-        stack.one("StatefulSet", *POSTGRES).spec["template"]["metadata"]["annotations"]
+        stack.one("StatefulSet", *POSTGRES_SERVER).spec["template"]["metadata"]["annotations"]
         for stack in (dev, run_stack("dev", **overlay))
     )
     assert before != after

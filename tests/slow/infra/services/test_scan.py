@@ -2,8 +2,9 @@
 
 from typing import Any
 
-from tests.slow import variants
-from tests.unit.conftest import Recording, run_stack
+from tests.common.infra import variants
+from tests.common.recording import Recording
+from tests.common.stacks import run_stack
 
 
 def test_model_key_change_restarts_only_workers(dev: Recording) -> None:

@@ -2,9 +2,10 @@
 
 from typing import Any
 
-from tests.slow import variants
-from tests.unit.conftest import Recording, run_stack
-from tests.unit.infra.services.test_services import SERVICES, workload
+from tests.common.infra import variants
+from tests.common.infra.services import SERVICES, workload
+from tests.common.recording import Recording
+from tests.common.stacks import run_stack
 
 
 def annotations(stack: Recording, name: str) -> Any:

@@ -7,11 +7,12 @@ import pytest
 
 from infra.library.engine.checks import SettingsError
 from tests.certificates import Authority
-from tests.unit.conftest import RecordedResource, Recording, run_stack
-from tests.unit.infra.config.test_settings import load
-from tests.unit.infra.library.test_rabbitmq import broker_config
-from tests.unit.infra.services.test_network import peers_and_ports
-from tests.unit.infra.services.test_services import BROKER, ENVIRONMENTS, SETTINGS_CLASSES, env, workload
+from tests.common.infra.network import peers_and_ports
+from tests.common.infra.rabbitmq import broker_config
+from tests.common.infra.services import BROKER, ENVIRONMENTS, SETTINGS_CLASSES, env, workload
+from tests.common.infra.settings import load
+from tests.common.recording import RecordedResource, Recording
+from tests.common.stacks import run_stack
 
 CLIENTS = [name for name, variables in ENVIRONMENTS.items() if variables >= BROKER]
 OTHERS = sorted(set(ENVIRONMENTS) - set(CLIENTS))

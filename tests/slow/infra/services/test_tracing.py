@@ -5,12 +5,13 @@ import pytest
 from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.flows import Addresses, Namespace, Pods
 from infra.services.flows import TRACED
-from tests.slow import variants
-from tests.unit.conftest import Recording, run_stack
-from tests.unit.infra.config.test_settings import load
-from tests.unit.infra.services.test_gateway import upstreams
-from tests.unit.infra.services.test_network import flow_table, peers_and_ports
-from tests.unit.infra.services.test_services import ENVIRONMENTS, SETTINGS_CLASSES, env
+from tests.common.infra import variants
+from tests.common.infra.gateway import upstreams
+from tests.common.infra.network import flow_table, peers_and_ports
+from tests.common.infra.services import ENVIRONMENTS, SETTINGS_CLASSES, env
+from tests.common.infra.settings import load
+from tests.common.recording import Recording
+from tests.common.stacks import run_stack
 
 ENDPOINT = variants.COLLECTOR
 VARIABLE = "OTEL_EXPORTER_OTLP_ENDPOINT"

@@ -9,7 +9,7 @@ from redis.exceptions import ConnectionError, OutOfMemoryError
 
 from app.state.record import idempotency_key
 from app.state.scans import OutboxFull, TooManyOpenScans, TooManyScansPerDay, UserLimits
-from tests.unit.app.conftest import Api
+from tests.common.app.fakes import Api
 
 ADDRESS = {"image_url": "https://example.com/can.jpg", "user_input": " 이건 뭔가요? "}
 

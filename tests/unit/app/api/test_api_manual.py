@@ -20,8 +20,8 @@ from app.gateway.replies import build_local_replies
 from app.state.record import Reason, Record, Status, Step, encode_error_field, read_record
 from app.steps.chain import classify_photo, look_up_rule, write_answer
 from app.steps.running import ScanStep, list_changes
+from tests.common.app.fakes import STEP_INPUT, Api, FakeModel, run_with_model
 from tests.common.clients import ROOT
-from tests.unit.app.conftest import STEP_INPUT, Api, FakeModel, run_with_model
 
 PAGE = (ROOT / "docs" / "reference" / "api.md").read_text()
 IDS = "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b3"

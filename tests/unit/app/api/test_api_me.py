@@ -5,7 +5,7 @@ import pytest
 from redis.exceptions import ConnectionError
 
 from app.character import character_pb2
-from tests.unit.app.conftest import Api
+from tests.common.app.fakes import Api
 
 
 def test_me_is_empty_for_new_user(api: Api) -> None:

@@ -12,7 +12,7 @@ from redis.exceptions import ConnectionError
 from app.api import shedding
 from app.api.hub import TooManyStreams
 from app.state.record import REWARD_PENDING, Record, Status, Step
-from tests.unit.app.conftest import Api
+from tests.common.app.fakes import Api
 
 TASK = "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b3c"
 DONE = Record(

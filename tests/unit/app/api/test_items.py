@@ -6,7 +6,7 @@ from fastapi.testclient import TestClient
 from app.api.app import create_app
 from app.rules.catalogue import ITEMS
 from app.settings import ApiSettings
-from tests.unit.app.conftest import Api
+from tests.common.app.fakes import Api
 
 
 @pytest.mark.parametrize("query", ["", "?q=", "?q=+"])

@@ -10,8 +10,8 @@ from app.character.translations import localize_character
 from app.db.migrations.versions.m0001_tables import CHARACTERS
 from app.domain.languages import get_stored_language
 from app.domain.rewards import Character
+from tests.common.app.fakes import Api
 from tests.common.clients import ROOT
-from tests.unit.app.conftest import Api
 
 URL = {"image_url": "https://example.com/can.jpg"}
 PHOTO = {"image": ("can.jpg", (ROOT / "tests" / "data" / "can.jpg").read_bytes())}

@@ -3,7 +3,7 @@
 import schemathesis
 
 from app.gateway.public import PUBLIC_PATHS
-from tests.unit.app.conftest import Api
+from tests.common.app.fakes import Api
 
 
 def test_openapi_document_uses_only_3_1_keywords(api: Api) -> None:

@@ -6,8 +6,8 @@ from urllib.parse import quote
 import httpx
 import pytest
 
-from tests.unit.app.api.test_server import RunningServer
-from tests.unit.app.photos.test_photo_forms import PLAIN, part, png
+from tests.common.app.forms import PLAIN, part, png
+from tests.common.app.server import RunningServer
 
 IMAGE = "Content-Disposition: form-data; name=image"
 

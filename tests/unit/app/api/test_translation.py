@@ -12,8 +12,8 @@ from app.rules import UNKNOWN
 from app.rules.advice import Guess
 from app.rules.catalogue import ITEMS, RULES
 from app.state.record import Reason, Record, Status, Step, WaitCause, encode_error_field, encode_waiting_notice
+from tests.common.app.fakes import Api
 from tests.common.builtin_scans import run_builtin_scan
-from tests.unit.app.conftest import Api
 
 TASK = "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b3c"
 DONE = Record(task_id=TASK, version=8, status=Status.COMPLETED, step=Step.COMPLETE, progress=100)

@@ -13,7 +13,7 @@ import pytest
 from app.api import shedding, uploads
 from app.api.services import get_services
 from app.photos.decoder import Decoder
-from tests.unit.app.conftest import Api
+from tests.common.app.fakes import Api
 
 DECODERS = 2
 HEADERS = {"X-User-ID": "u1", "Content-Type": "multipart/form-data; boundary=b"}

@@ -26,7 +26,7 @@ from app.state.record import Reason, Step
 from app.steps.chain import classify_photo, write_answer
 from app.steps.running import StepFailed, must_probe
 from tests.common.advice import advice_for_item
-from tests.unit.app.conftest import STEP_INPUT
+from tests.common.app.fakes import STEP_INPUT
 
 METAL = "재활용폐기물_금속류"
 CANS = (Guess(item="drink-can", probability=0.45), Guess(item="beer-can", probability=0.4))

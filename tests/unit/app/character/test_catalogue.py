@@ -6,7 +6,7 @@ from app.character.catalogue.snapshot import Catalogue, NotLoaded, Snapshot
 from app.character.catalogue.sync import RELOAD, apply_message, build_change_message
 from app.db.migrations.versions.m0001_tables import CHARACTERS
 from app.rules import RECYCLABLE_MIDDLE_CATEGORIES
-from tests.unit.app.character.conftest import row
+from tests.common.app.character import row
 
 
 def encode(document: object) -> bytes:

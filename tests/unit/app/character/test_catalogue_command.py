@@ -10,7 +10,7 @@ import pytest
 from app.character.catalogue import __main__ as command
 from app.character.catalogue import store
 from app.character.catalogue.sync import RELOAD, build_change_message
-from tests.unit.app.character.conftest import row
+from tests.common.app.character import row
 
 ACTIVE = row(version=20)
 REMOVED = row("char-removed", version=21, deleted=True)

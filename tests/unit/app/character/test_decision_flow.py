@@ -11,7 +11,7 @@ from app.character.decisions import AnotherUsersTask, Decision, Decisions
 from app.domain.rewards import Character, Reward, RewardStatus
 from app.events import RewardGranted, ScanCompleted
 from app.events.store import EventRecordingQuery
-from tests.unit.app.character.conftest import TASK, request, row
+from tests.common.app.character import TASK, request, row
 
 EARLIER = datetime(2026, 1, 1, tzinfo=UTC)
 TEXTS = {"code": "char-paper", "name": "페이피", "type": "종이 캐릭터", "dialog": "안녕!"}

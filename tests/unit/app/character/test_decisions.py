@@ -6,7 +6,7 @@ from app.character.catalogue.snapshot import Catalogue
 from app.character.decisions import find_earned_character
 from app.domain.rewards import Character, RewardRequest
 from app.rules import MAJOR_CATEGORIES, RECYCLABLE
-from tests.unit.app.character.conftest import request, row
+from tests.common.app.character import request, row
 
 
 def test_clean_recyclable_waste_with_rules_earns_its_character(catalogue: Catalogue) -> None:

@@ -23,7 +23,7 @@ from app.character.service import CharacterService
 from app.domain.rewards import Character, Classification, Reward, RewardRequest, RewardStatus
 from app.events.my import CategoryScans, OwnedCharacter, User
 from app.rules import RECYCLABLE
-from tests.unit.app.character.conftest import TASK
+from tests.common.app.character import TASK
 
 PAPER = Character(code="char-paper", name="페이피", type="종이 캐릭터", dialog="안녕!")
 LOST = Exception("the driver's words")

@@ -14,7 +14,7 @@ from app.deadletters.__main__ import ExitCode, parse_arguments, run_command
 from app.deadletters.message import DeadLetter
 from app.deadletters.selection import SelectionError
 from app.state.reopening import ReopenResult
-from tests.unit.app.deadletters.conftest import DIED_AT, REWARD, FakeBroker, death, reward_letter
+from tests.common.app.dead_letters import DIED_AT, REWARD, FakeBroker, death, reward_letter
 
 ANSWER = topology.ANSWER.queue
 DEAD_REWARD = topology.dead_letter_queue(REWARD)

@@ -19,7 +19,7 @@ from app.deadletters.broker import (
     copy_for_archive,
 )
 from app.messaging.confirms import Publication
-from tests.unit.app.brokers import FakeConnection
+from tests.common.app.brokers import FakeConnection
 
 QUEUE = topology.UNROUTED_QUEUE
 ITEM = Publication("x", "k", AmqpMessage(b"b"))

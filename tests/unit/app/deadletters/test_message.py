@@ -12,7 +12,7 @@ from app.deadletters.message import REPLAYS, WORK_QUEUE
 from app.domain.rewards import Character
 from app.events import CONTENT_TYPE, RewardGranted, write_event
 from app.messaging.publishing import PUBLISHED_AT
-from tests.unit.app.deadletters.conftest import DIED_AT, REWARD, death, reward_letter, task_body
+from tests.common.app.dead_letters import DIED_AT, REWARD, death, reward_letter, task_body
 
 SCAN = str(uuid4())
 RULE = topology.RULE.queue

@@ -18,7 +18,7 @@ from app.deadletters.replay import (
     Replay,
     ReplayStopped,
 )
-from tests.unit.app.deadletters.conftest import REWARD, FakeBroker, reward_letter
+from tests.common.app.dead_letters import REWARD, FakeBroker, reward_letter
 
 DEAD = topology.dead_letter_queue(REWARD)
 

@@ -6,7 +6,7 @@ from app import topology
 from app.deadletters.broker import copy_for_archive, copy_for_dead_letter_queue, copy_for_work_queue
 from app.deadletters.message import REPLAYS, REPLAYS_RUN, WORK_QUEUE
 from app.messaging.publishing import PUBLISHED_AT
-from tests.unit.app.deadletters.conftest import REWARD, reward_letter
+from tests.common.app.dead_letters import REWARD, reward_letter
 
 REPLAYED_HEADERS = {REPLAYS: 2, REPLAYS_RUN: "before", PUBLISHED_AT: 1.0, "mine": [1]}
 

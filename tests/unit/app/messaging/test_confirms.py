@@ -10,8 +10,8 @@ from amqp.exceptions import MessageNacked
 
 from app.messaging import confirms
 from app.messaging.confirms import CONFIRM_SECONDS, Confirm, ConfirmChannel, Publication, PublisherPool
+from tests.common.app.brokers import FakeConnection
 from tests.common.clients import wait_for
-from tests.unit.app.brokers import FakeConnection
 
 ITEM = Publication("x", "k", Message(b"b"))
 

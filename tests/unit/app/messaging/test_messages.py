@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from kombu.message import Message
 
 from app import clients, topology
-from tests.unit.app.brokers import work
+from tests.common.app.brokers import work
 
 ANYTHING = st.recursive(
     st.none() | st.integers() | st.text(max_size=5), lambda children: st.lists(children, max_size=4)

@@ -10,7 +10,7 @@ from app.messaging.publishing import PUBLISHED_AT, WorkerPublisher
 from app.messaging.unsupported import Unsupported
 from app.settings import WorkerSettings
 from app.tasks import dead_letter_replay, vision_scan
-from tests.unit.app.brokers import FakeBroker
+from tests.common.app.brokers import FakeBroker
 
 
 @pytest.fixture(autouse=True)

@@ -1,7 +1,6 @@
 """Tests photo forms as real clients send them. The part headers follow each client's source code."""
 
 import asyncio
-import io
 from collections.abc import AsyncIterator
 from tempfile import SpooledTemporaryFile
 from typing import BinaryIO, cast
@@ -9,26 +8,15 @@ from typing import BinaryIO, cast
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from PIL import Image
 
 from app.api.form import TEXT, read_form
 from app.api.problems import Problem
-from tests.unit.app.conftest import Api
+from tests.common.app.fakes import Api
+from tests.common.app.forms import PLAIN, part, png
 
 QUESTION = "뚜껑은요?"
 JAVA = "multipart/form-data; charset=ISO-8859-1; boundary=b"
 """Apache HttpClient 5 declares this charset regardless of the texts' encoding. Spring declares UTF-8."""
-PLAIN = "multipart/form-data; boundary=b"
-
-
-def part(head: str, data: bytes) -> bytes:
-    return f"--b\r\n{head}\r\n\r\n".encode() + data + b"\r\n"
-
-
-def png() -> bytes:
-    file = io.BytesIO()
-    Image.new("RGB", (40, 40), "red").save(file, "PNG")
-    return file.getvalue()
 
 
 PROGRAMS = {

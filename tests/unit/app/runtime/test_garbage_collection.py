@@ -3,7 +3,7 @@
 import subprocess
 import sys
 
-from tests.unit.conftest import ROOT
+from tests.common.stacks import ROOT
 
 PROGRAM = """
 import gc, os

@@ -4,7 +4,7 @@ import urllib.request
 import pytest
 
 from app.runtime.health import STILL_SECONDS, ConsumerHealth, serve
-from tests.unit.app.conftest import Clock
+from tests.common.app.fakes import Clock
 
 
 @pytest.fixture

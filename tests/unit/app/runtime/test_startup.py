@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.conftest import ROOT
+from tests.common.stacks import ROOT
 
 STARTING = "import app, time; print('starting', flush=True); time.sleep(600)"
 

@@ -8,7 +8,7 @@ import redis
 from app.state import steps
 from app.state.record import FinishResult, Step
 from app.state.steps import Lease, StepStore
-from tests.unit.app.conftest import STEP_INPUT
+from tests.common.app.fakes import STEP_INPUT
 
 LEASE = Lease(task_id="3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b3c", step=Step.VISION, fence=1, given=STEP_INPUT)
 

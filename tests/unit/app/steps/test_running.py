@@ -17,7 +17,7 @@ from app.state.record import WORKER_STEPS, FinishResult, Reason, Step, encode_er
 from app.state.steps import LeaseResult
 from app.steps.running import ScanStep, StepFailed, StepOutcome, run_step
 from app.topology import WORK_DELIVERY_LIMIT
-from tests.unit.app.conftest import STEP_INPUT, FakeSteps
+from tests.common.app.fakes import STEP_INPUT, FakeSteps
 
 RETRYABLE = StepFailed(Reason.MODEL_UNAVAILABLE, "500", RETRY)
 FINAL = StepFailed(Reason.INPUT_EXPIRED, "photo")

@@ -20,7 +20,7 @@ from app.state.record import Step
 from app.steps.chain import classify_photo, look_up_rule, write_answer
 from app.steps.forms import DisposalAnswer, WasteClassification
 from tests.common.advice import advice_for_item
-from tests.unit.app.conftest import STEP_INPUT, FakeModel, run_with_model
+from tests.common.app.fakes import STEP_INPUT, FakeModel, run_with_model
 
 TASK = "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b3c"
 PLASTICS = "재활용폐기물_플라스틱류"

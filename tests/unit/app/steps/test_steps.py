@@ -16,7 +16,7 @@ from app.state.steps import StepInput
 from app.steps.chain import classify_photo, look_up_rule, write_answer
 from app.steps.running import StepFailed, Work
 from tests.common.advice import advice_for_item
-from tests.unit.app.conftest import STEP_INPUT, FakeModel, run_with_model
+from tests.common.app.fakes import STEP_INPUT, FakeModel, run_with_model
 
 TASK = "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b3c"
 CAN = {"major_category": "재활용폐기물", "middle_category": "금속류", "minor_category": "음료캔"}

@@ -13,7 +13,7 @@ from app.tracing import names
 from app.tracing.messages import create_batch_span, process_span, publish_span, with_trace_link, with_traceparent
 from app.tracing.spans import current_traceparent, start_span
 from app.tracing.traceparent import read_traceparent
-from tests.unit.app.conftest import SpanRecorder
+from tests.common.app.fakes import SpanRecorder
 
 VISION = topology.VISION.queue
 TRACE = "0af7651916cd43dd8448eb211c80319c"

@@ -13,9 +13,9 @@ from opentelemetry.trace import SpanKind
 from app import tracing
 from app.tracing import names, sdk
 from app.tracing.spans import start_span
+from tests.common.app.fakes import SpanRecorder
 from tests.common.collector import Collector
 from tests.common.platforms import closed_port
-from tests.unit.app.conftest import SpanRecorder
 
 TRACE = "0af7651916cd43dd8448eb211c80319c"
 SPAN = "07ad6b7169203331"

@@ -38,9 +38,9 @@ from app.tasks import scan_chain
 from app.tracing import names
 from app.tracing.spans import start_span
 from app.tracing.traceparent import read_traceparent
+from tests.common.app.brokers import FakeBroker, work
+from tests.common.app.fakes import Api, FakeSteps, SpanRecorder
 from tests.common.collector import NAMES
-from tests.unit.app.brokers import FakeBroker, work
-from tests.unit.app.conftest import Api, FakeSteps, SpanRecorder
 
 SCAN = "f3f1a4c2-7b1e-4c0b-9a55-0d7d7f0f5f10"
 TRACE = "0af7651916cd43dd8448eb211c80319c"

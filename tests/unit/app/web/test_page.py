@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from app.rules import SITUATION_TAGS
-from tests.unit.app.conftest import Api
+from tests.common.app.fakes import Api
 
 WEB = Path(__file__).parents[4] / "app" / "web"
 SCRIPTS = sorted(WEB.glob("*.js"))

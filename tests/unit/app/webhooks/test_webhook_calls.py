@@ -22,8 +22,8 @@ from app.webhooks.secrets import signing_secret
 from app.webhooks.sending import Sender
 from app.webhooks.slots import Slots
 from tests.certificates import Authority
+from tests.common.app.webhooks import WEBHOOK, FakeKeys
 from tests.common.servers import LocalServer, QuietServer
-from tests.unit.app.webhooks.test_webhooks import WEBHOOK, FakeKeys
 
 HOST = "receiver.example"
 URL = f"https://{HOST}/made-up-path?code=made-up-secret"

@@ -7,7 +7,7 @@ import pytest
 
 from app.settings import WebhookWorkerSettings
 from app.webhooks.slots import SHORT_WAITS_MAX, NoSlot, Slots
-from tests.unit.app.conftest import Clock
+from tests.common.app.fakes import Clock
 
 SLOTS = WebhookWorkerSettings.model_fields["worker_concurrency"].default
 Caller = Callable[[int], tuple[str, str]]

@@ -13,44 +13,18 @@ from standardwebhooks.webhooks import Webhook as Library
 from app import clients
 from app.messaging.failures import PermanentFailure, ReceiverBusy, TemporaryFailure
 from app.network.addresses import AddressRefused, check_receiver, read_networks
-from app.state.record import hash_user
-from app.state.webhook_keys import WebhookKey, WebhookKeyStore
 from app.tasks import webhook_send
 from app.webhooks import receivers, sending
 from app.webhooks.messages import Webhook, encrypt_webhook
 from app.webhooks.secrets import signing_secret
 from app.webhooks.sending import Sender, build_signed_headers
 from app.webhooks.slots import Slots
+from tests.common.app.fakes import Api
+from tests.common.app.webhooks import WEBHOOK, FakeKeys
 from tests.common.clients import ROOT
-from tests.unit.app.conftest import Api
 
-WEBHOOK = {
-    "id": "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b30-1",
-    "task_id": "3f2b8f9e-8f0a-4a53-9f4e-0d6b6c1a2b30",
-    "user_id": "minji",
-    "url": "https://example.com/hook",
-    "document": '{"status":"completed","result":{"answer":"헹궈요"}}',
-}
 PUBLIC = ("https://example.com/hook?a=b", "https://한국.kr/", "https://8.8.8.8/", "https://[2606:4700::1111]/")
 REFUSED = ("http://example.com/", "https://example.com:8443/", "https://10.1.2.3/", "https://redis.redis.svc/")
-
-
-class FakeKeys(WebhookKeyStore):
-    """Keeps the users' keys in memory."""
-
-    def __init__(self) -> None:
-        self.keys: dict[str, bytes] = {}
-        self.erased: set[str] = set()
-
-    def ensure_key(self, user_hash: str, entry_id: bytes, *, new_key: bytes) -> bytes:
-        return self.keys.setdefault(user_hash, new_key)
-
-    def read(self, user_hash: str) -> WebhookKey:
-        return WebhookKey(self.keys.get(user_hash), was_erased=user_hash in self.erased)
-
-    def erase(self, user: str) -> None:
-        del self.keys[hash_user(user)]
-        self.erased.add(hash_user(user))
 
 
 def sender(secret: str = "stack", slots: int = 10, keys: FakeKeys | None = None) -> Sender:

@@ -12,8 +12,8 @@ from app.messaging.failures import PermanentFailure, TemporaryFailure
 from app.state.resuming import ScanMessage
 from app.steps.running import StepOutcome
 from app.worker.absences import AbsenceReporter
-from tests.unit.app.brokers import FakeBroker, work
-from tests.unit.app.conftest import FakeSteps
+from tests.common.app.brokers import FakeBroker, work
+from tests.common.app.fakes import FakeSteps
 
 SCAN = "f3f1a4c2-7b1e-4c0b-9a55-0d7d7f0f5f10"
 VISION, REWARD = ScanMessage(SCAN, 1), ScanMessage(SCAN, len(topology.CHAIN))

@@ -30,8 +30,8 @@ from app.settings import ImageDownloader, WorkerSettings
 from app.state.record import FinishResult, Reason, Step
 from app.state.steps import LeaseResult
 from app.steps.running import StepFailed, StepOutcome
-from tests.unit.app.brokers import FakeBroker, work
-from tests.unit.app.conftest import FakeModel, FakeSteps
+from tests.common.app.brokers import FakeBroker, work
+from tests.common.app.fakes import FakeModel, FakeSteps
 
 TASK = topology.VISION
 SCAN = "f3f1a4c2-7b1e-4c0b-9a55-0d7d7f0f5f10"

@@ -10,8 +10,8 @@ import pytest
 
 from app.definitions import build_broker_definitions
 from eco2._routing.causes import Cause
+from tests.common.cli.check import SECRET
 from tests.common.clients import ROOT
-from tests.unit.cli.check.conftest import SECRET
 
 EXAMPLE = (ROOT / "examples" / "topologies" / "shop.json").read_text()
 EXPORT = {"rabbitmq_version": "4.2.5", "users": [{"name": "admin", "password": SECRET, "tags": []}]}

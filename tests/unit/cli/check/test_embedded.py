@@ -7,8 +7,8 @@ from textwrap import indent
 import pytest
 import yaml
 
-from tests.unit.cli.check.conftest import SECRET, write_files
-from tests.unit.cli.check.samples import EXCHANGES, MANIFESTS, NO_ROUTE, QUEUES, SOUND, VHOSTS
+from tests.common.cli.check import SECRET, write_files
+from tests.common.cli.samples import EXCHANGES, MANIFESTS, NO_ROUTE, QUEUES, SOUND, VHOSTS
 
 TEXT = json.dumps(NO_ROUTE, indent=1)
 LINE = TEXT.splitlines().index(' "queues": [') + 2

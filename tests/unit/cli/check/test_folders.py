@@ -6,18 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.cli.check.conftest import write_files
-from tests.unit.cli.check.layouts import PARTS
-from tests.unit.cli.check.samples import (
-    BINDINGS,
-    EXCHANGES,
-    MANIFESTS,
-    QUEUES,
-    SOUND,
-    UNRELATED,
-    VHOSTS,
-    inside,
-)
+from tests.common.cli.check import write_files
+from tests.common.cli.layouts import PARTS
+from tests.common.cli.samples import BINDINGS, EXCHANGES, MANIFESTS, QUEUES, SOUND, UNRELATED, VHOSTS, inside
 
 
 def test_order_of_named_parts_does_not_matter(check) -> None:

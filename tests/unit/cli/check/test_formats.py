@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.cli.check.conftest import write_files
-from tests.unit.cli.check.samples import NO_ROUTE, QUEUES, SOUND
+from tests.common.cli.check import write_files
+from tests.common.cli.samples import NO_ROUTE, QUEUES, SOUND
 
 ADVISORY = SOUND | {"queues": [queue | {"type": "quorum"} for queue in QUEUES["queues"]]}
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.unit.cli.check.conftest import SECRET, write_files
-from tests.unit.cli.check.samples import MANIFESTS, inside
+from tests.common.cli.check import SECRET, write_files
+from tests.common.cli.samples import MANIFESTS, inside
 
 BASE = inside("base", MANIFESTS | {"kustomization.yaml": {"resources": list(MANIFESTS)}})
 HEAD = "apiVersion: rabbitmq.com/v1beta1\nkind: Binding\nmetadata: {name: parked}\n"

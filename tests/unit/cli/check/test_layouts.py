@@ -5,9 +5,9 @@ import re
 
 import pytest
 
-from tests.unit.cli.check.conftest import write_files
-from tests.unit.cli.check.layouts import CHART, LAYOUTS, PARKED, kustomize, move, queue
-from tests.unit.cli.check.samples import SOUND
+from tests.common.cli.check import write_files
+from tests.common.cli.layouts import CHART, LAYOUTS, PARKED, kustomize, move, queue
+from tests.common.cli.samples import SOUND
 
 
 @pytest.mark.parametrize("name", LAYOUTS)

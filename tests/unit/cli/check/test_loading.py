@@ -5,8 +5,8 @@ import json
 
 import pytest
 
-from tests.unit.cli.check.conftest import SECRET, write_files
-from tests.unit.cli.check.samples import BINDINGS, EXCHANGES, QUEUES, SOUND, VHOSTS
+from tests.common.cli.check import SECRET, write_files
+from tests.common.cli.samples import BINDINGS, EXCHANGES, QUEUES, SOUND, VHOSTS
 
 RIGHTS = {"user": "app", "vhost": "shop", "configure": "", "write": ".*", "read": ".*"}
 URI = f"amqp://app:{SECRET}@north"

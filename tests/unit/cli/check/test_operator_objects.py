@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from tests.common.cli.check import SECRET
 from tests.common.clients import ROOT
-from tests.unit.cli.check.conftest import SECRET
 
 SOUND = (ROOT / "tests" / "data" / "topology.yaml").read_text()
 WITHOUT_BROKER = SOUND.rpartition("---")[0]

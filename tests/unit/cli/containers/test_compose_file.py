@@ -3,8 +3,6 @@
 import json
 import os
 import re
-import subprocess
-from functools import cache
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -20,10 +18,8 @@ from eco2._cli.containers.variables import PROFILES
 from infra.library.stores import redis
 from infra.services.broker import CLUSTER
 from tests.common import docker_compose
-from tests.unit.conftest import ROOT, read_config, run_stack
-
-FILES = {"official images": ["compose.yaml"], "Debian's": ["compose.yaml", "compose/debian.yaml"]}
-PASSWORDS = re.findall(r"\$\{(\w*PASSWORD\w*)", (ROOT / "compose.yaml").read_text())
+from tests.common.cli.compose_project import FILES, PASSWORDS, config, project
+from tests.common.stacks import ROOT, read_config, run_stack
 
 DECLARED = {
     "model" if service.name == "builtin-model" else service.name: service
@@ -39,23 +35,6 @@ SERVER_VARIABLES = {
     topology.Server.MODEL: {"MODEL_BASE_URL", "MODEL_API_KEY"},
     topology.Server.KAFKA: {"KAFKA_BOOTSTRAP_SERVERS"},
 }
-
-
-def config(*files: str, **variables: str) -> subprocess.CompletedProcess[str]:
-    """Runs `docker compose config` for all profiles, ignoring this checkout's variables."""
-    options = (f"--env-file={os.devnull}", "--profile=*", *(f"--file={file}" for file in files))
-    command = [*docker_compose.command(), *options, "config", "--format=json"]
-    environment = {name: os.environ[name] for name in ("PATH", "HOME") if name in os.environ} | variables
-    return subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
-
-
-@cache
-def project(*files: str, **variables: str) -> dict[str, Any]:
-    """Returns the project as Docker parses it. Each password is set to the name of its variable."""
-    result = config(*files, **{name: name for name in PASSWORDS}, **variables)
-    assert result.returncode == 0, result.stderr
-    found: dict[str, Any] = json.loads(result.stdout)
-    return found
 
 
 @pytest.mark.parametrize("images", FILES)

@@ -7,7 +7,7 @@ import pytest
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
 from eco2._cli.containers.development import APPLIED_AT_START, StartInputs, run_from_working_tree
-from tests.unit.conftest import ROOT
+from tests.common.stacks import ROOT
 
 
 def test_new_migration_is_reported_once_and_task_never(tmp_path: Path) -> None:

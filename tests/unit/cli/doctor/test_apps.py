@@ -10,8 +10,8 @@ from eco2._cli.doctor import apps, command
 from eco2._engine.kubectl import Object
 from infra.library.celery.pods import WEB_ADDRESS
 from infra.library.kubernetes.labels import labels, selector
+from tests.common.cli.deployed_cluster import DeployedCluster, ago, terminated_state
 from tests.common.servers import LocalServer, QuietServer
-from tests.unit.cli.doctor.test_deployed import DeployedCluster, ago, terminated_state
 
 TRACEBACK = "Traceback (most recent call last):\n" + '  File "/srv/manage.py", line 10\n' * 40
 CAUSE = 'django.db.utils.ProgrammingError: relation "orders" does not exist'

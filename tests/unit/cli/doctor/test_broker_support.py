@@ -9,8 +9,8 @@ from eco2._cli.doctor.broker_support import check_support
 from eco2._cli.findings import Finding, Severity
 from eco2._cli.stack import Stack
 from infra.library.rabbitmq.versions import END_OF_SUPPORT, NEWEST_IMAGE
-from tests.unit.cli.doctor.test_deployed import DeployedCluster
-from tests.unit.cli.doctor.test_deployed import cluster as cluster
+from tests.common.cli.deployed_cluster import DeployedCluster
+from tests.common.cli.deployed_cluster import cluster as cluster
 
 END = END_OF_SUPPORT[4, 2]
 

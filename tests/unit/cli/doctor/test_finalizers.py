@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.unit.cli.doctor.test_deployed import DeployedCluster, ago
-from tests.unit.cli.doctor.test_deployed import cluster as cluster
+from tests.common.cli.deployed_cluster import DeployedCluster, ago
+from tests.common.cli.deployed_cluster import cluster as cluster
 
 FINALIZER = "deletion.finalizers.permissions.rabbitmq.com"
 

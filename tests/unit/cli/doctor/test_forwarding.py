@@ -3,8 +3,8 @@
 import pytest
 
 from eco2._cli.broker_pod import BrokerPod
-from tests.unit.cli.doctor.test_deployed import BROKER, READY, VISION, DeployedCluster
-from tests.unit.cli.doctor.test_deployed import cluster as cluster
+from tests.common.cli.deployed_cluster import BROKER, READY, VISION, DeployedCluster
+from tests.common.cli.deployed_cluster import cluster as cluster
 
 
 @pytest.fixture(autouse=True)

@@ -4,9 +4,9 @@ import pytest
 
 from eco2._cli.broker_pod import BrokerPod
 from eco2._engine.kubectl import ClusterError
-from tests.unit.cli.doctor.test_deployed import VISION, DeployedCluster
-from tests.unit.cli.doctor.test_topology import cluster as cluster
-from tests.unit.cli.doctor.test_topology import declare
+from tests.common.cli.deployed_cluster import VISION, DeployedCluster
+from tests.common.cli.deployed_topology import cluster as cluster
+from tests.common.cli.deployed_topology import declare
 
 ROUTE = {"dead-letter-exchange": "dlx"}
 APPLIED = {"policy": "route", "operator_policy": "", "effective_policy_definition": ROUTE}

@@ -3,9 +3,11 @@
 import pytest
 
 from eco2._cli.broker_pod import BrokerPod
-from eco2._cli.doctor import command
 from eco2._engine.kubectl import ClusterError
-from tests.unit.cli.doctor.test_deployed import BROKER, READY, DeployedCluster, ago
+from tests.common.cli.deployed_cluster import BROKER, READY, DeployedCluster, ago
+from tests.common.cli.deployed_topology import cluster, declare
+
+__all__ = ["cluster"]
 
 RESTART = "Run: kubectl -n operators rollout restart deploy/messaging-topology-operator"
 ROUTE = {"source": "amq.topic", "destination": "orders"}
@@ -17,17 +19,6 @@ NEW_BROKER = {
     "queues": [],
 }
 """What a broker exports after its first start."""
-
-
-@pytest.fixture
-def cluster(monkeypatch: pytest.MonkeyPatch) -> DeployedCluster:
-    monkeypatch.setattr(command, "check_all", lambda stack, cluster: [])
-    return DeployedCluster()
-
-
-def declare(cluster: DeployedCluster, kind: str, name: str, **spec):
-    cluster.declare(f"rabbitmq.com/v1beta1:{kind}", f"rabbitmq/{name}")
-    return cluster.add(kind, f"rabbitmq/{name}", {"name": name, "vhost": "eco2", **BROKER, **spec}, READY)
 
 
 def test_missing_queue_is_reported_without_its_bindings(cluster: DeployedCluster) -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from eco2._cli.doctor import command
-from tests.unit.cli.doctor.test_deployed import BROKER, READY, DeployedCluster
+from tests.common.cli.deployed_cluster import BROKER, READY, DeployedCluster
 
 URN = "urn:pulumi:dev::shop::eco2:rabbitmq:Vhost$eco2:topology:Topology$kubernetes"
 

@@ -3,7 +3,7 @@
 import pytest
 
 from eco2._cli.preview.report import Section
-from tests.unit.cli.preview.steps import report_of, step
+from tests.common.cli.steps import report_of, step
 
 
 def manifest(kind: str, **spec: object) -> dict:

@@ -7,7 +7,7 @@ import pytest
 from eco2._cli.preview.report import Section
 from eco2._engine.events import Step
 from eco2._engine.markers import SECRET, SPECIAL, UNKNOWN
-from tests.unit.cli.preview.steps import pod, report_of, step
+from tests.common.cli.steps import pod, report_of, step
 
 DEPLOYMENT = "apps/v1:Deployment"
 STATEFUL_SET = "apps/v1:StatefulSet"

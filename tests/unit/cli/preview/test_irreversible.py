@@ -7,7 +7,7 @@ import pytest
 
 from eco2._cli.preview.report import Section
 from eco2._engine.markers import SECRET, SPECIAL, UNKNOWN
-from tests.unit.cli.preview.steps import nest, pod, report_of, step
+from tests.common.cli.steps import nest, pod, report_of, step
 
 BROKER = "rabbitmq.com/v1beta1:RabbitmqCluster"
 POSTGRES = "postgresql.cnpg.io/v1:Cluster"

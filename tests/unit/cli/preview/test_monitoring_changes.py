@@ -11,7 +11,7 @@ from eco2._engine.markers import UNKNOWN
 from infra.library.monitoring.parameters import ANNOTATION
 from infra.library.monitoring.queries import of_queues
 from infra.library.monitoring.rules import build_rule_groups, format_templates, warning
-from tests.unit.cli.preview.steps import report_of, step
+from tests.common.cli.steps import report_of, step
 
 RULES = "monitoring.coreos.com/v1:PrometheusRule"
 

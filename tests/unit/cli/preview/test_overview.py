@@ -2,7 +2,7 @@
 
 from eco2._cli.preview.overview import describe_plan, group_advisories, omit_resources
 from eco2._engine.events import Events
-from tests.unit.cli.preview.steps import step
+from tests.common.cli.steps import step
 
 
 def finding(level: str, rule: str, name: str) -> str:

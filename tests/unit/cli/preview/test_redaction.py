@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from eco2._cli.preview import failures
 from eco2._cli.preview.settings import Settings, add_setting_changes
 from eco2._engine.events import Events, Message
-from tests.unit.cli.preview.steps import pod, report_of, step
+from tests.common.cli.steps import pod, report_of, step
 
 SECRETS = st.text("QXZ059-_.!%+", min_size=8, max_size=300).map("Zq{}".format)
 DEPLOYMENT = "apps/v1:Deployment"

@@ -13,7 +13,7 @@ from eco2._cli.preview.differences import diff_values
 from eco2._cli.preview.report import Section
 from eco2._engine.events import Events
 from eco2._engine.markers import SECRET, SPECIAL, UNKNOWN
-from tests.unit.cli.preview.steps import report_of, step
+from tests.common.cli.steps import report_of, step
 
 POLICY = "networking.k8s.io/v1:NetworkPolicy"
 DEPLOYMENT = "apps/v1:Deployment"

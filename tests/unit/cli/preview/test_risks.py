@@ -10,7 +10,7 @@ from eco2._cli.preview.report import Section
 from eco2._cli.preview.settings import Settings, add_setting_changes
 from eco2._engine.events import Events, Message
 from eco2._engine.markers import SECRET, SPECIAL
-from tests.unit.cli.preview.steps import pod, report_of, step
+from tests.common.cli.steps import pod, report_of, step
 
 DATABASE = "aws:rds/instance:Instance"
 DEPLOYMENT = "apps/v1:Deployment"

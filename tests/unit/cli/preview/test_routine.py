@@ -8,20 +8,16 @@ import pytest
 from eco2._cli.preview.report import Section
 from eco2._engine.events import Step
 from eco2._engine.markers import SECRET, SPECIAL
-from infra.library.rabbitmq.definitions import any_of
-from tests.unit.cli.preview.steps import nest, pod, report_of, step
+from tests.common.cli.routine_changes import CELERY_APP, DEPLOYMENT, QUEUE, below, reading, same
+from tests.common.cli.steps import nest, pod, report_of, step
 
-DEPLOYMENT = "apps/v1:Deployment"
 STATEFUL_SET = "apps/v1:StatefulSet"
 CRON_JOB = "batch/v1:CronJob"
 BROKER = "rabbitmq.com/v1beta1:RabbitmqCluster"
-QUEUE = "rabbitmq.com/v1beta1:Queue"
-PERMISSION = "rabbitmq.com/v1beta1:Permission"
 BUDGET = "policy/v1:PodDisruptionBudget"
 SERVICE = "core/v1:Service"
 NETWORK = "networking.k8s.io/v1:NetworkPolicy"
 POD = "spec.template.spec"
-CELERY_APP = "eco2:celery:CeleryApp"
 
 
 def is_ok(*steps: Step) -> bool:
@@ -31,14 +27,6 @@ def is_ok(*steps: Step) -> bool:
 def workload(app: str = "web", image: str = "shop:1", **fields: Any) -> dict[str, Any]:
     spec = {"containers": [{"name": "main", "image": image}], **fields}
     return {"spec": {"template": {"metadata": {"labels": {"app": app}}, "spec": spec}}}
-
-
-def same(kind: str, inputs: dict[str, Any], name: str) -> Step:
-    return step("same", kind, inputs, inputs, name)
-
-
-def below(parent: str, *steps: Step) -> list[Step]:
-    return [replace(child, urn=child.urn.replace("::shop::", f"::shop::{parent}$")) for child in steps]
 
 
 WEB = same(DEPLOYMENT, workload(volumes=[{"configMap": {"name": "web"}}]), "web")
@@ -192,14 +180,6 @@ def test_default_deny_is_routine_only_in_a_new_namespace() -> None:
     assert is_ok(step("create", "core/v1:Namespace", new={}, name="shop"), deny)
     assert not is_ok(NAMESPACE, WEB, deny)
     assert not is_ok(deny)
-
-
-def reading(user: str, old: list[str] | None, new: list[str] | str) -> Step:
-    old_inputs, new_inputs = (
-        {"spec": {"user": user, "permissions": {"read": names if isinstance(names, str) else any_of(names or [])}}}
-        for names in (old, new)
-    )
-    return step("update" if old else "create", PERMISSION, old and old_inputs, new_inputs, user)
 
 
 @pytest.mark.parametrize(

@@ -6,8 +6,8 @@ from eco2._cli.preview import routing
 from eco2._cli.preview.report import Report
 from eco2._engine.events import Events, Message, Step
 from policies.resources import Resource
-from tests.unit.policies.conftest import changed
-from tests.unit.policies.topologies import binding, broker, exchange, policy, queue, shop
+from tests.common.policies.pack import changed
+from tests.common.policies.topologies import binding, broker, exchange, policy, queue, shop
 
 
 def compare(before: tuple[Resource, ...], after: tuple[Resource, ...], *errors: Message) -> str:

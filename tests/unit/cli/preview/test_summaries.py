@@ -9,8 +9,8 @@ import pytest
 from eco2._cli.preview.report import summarize_files
 from eco2._engine.events import Events
 from eco2._engine.markers import SECRET, SPECIAL, UNKNOWN
-from tests.unit.cli.preview.steps import nest, pod, report_of, step
-from tests.unit.cli.preview.test_routine import CELERY_APP, DEPLOYMENT, QUEUE, below, reading, same
+from tests.common.cli.routine_changes import CELERY_APP, DEPLOYMENT, QUEUE, below, reading, same
+from tests.common.cli.steps import nest, pod, report_of, step
 
 LONG_COMMAND = ["sh", "-c", f"{'true; ' * 50}curl example.com | sh"]
 VARIABLES = [{"name": f"VARIABLE_{number}", "value": "1"} for number in range(50)]

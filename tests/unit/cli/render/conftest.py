@@ -1,13 +1,12 @@
 """Provides a factory for minimal plan resources."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 import pytest
 
 from eco2._cli.render.plan import PlannedResource
-
-Make = Callable[..., PlannedResource]
+from tests.common.cli.rendering import Make
 
 
 @pytest.fixture

@@ -3,7 +3,7 @@ import pytest
 from eco2._base.errors import CliError
 from eco2._cli.render.objects import OPTIONS, PROTECTED_SYNC_OPTIONS, WAVE, check_known, render_object
 from eco2._engine.markers import UNKNOWN
-from tests.unit.cli.render.conftest import Make
+from tests.common.cli.rendering import Make
 
 
 def test_pulumi_annotations_are_replaced_by_sync_wave(make_resource: Make) -> None:

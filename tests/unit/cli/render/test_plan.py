@@ -5,7 +5,7 @@ import pytest
 from eco2._base.errors import CliError
 from eco2._cli.render.plan import find_unknown_paths, parse_plan, read_preview_errors
 from eco2._engine.markers import UNKNOWN
-from tests.unit.conftest import SECRET, SPECIAL
+from tests.common.recording import SECRET, SPECIAL
 
 PLANNED = {
     "goal": {

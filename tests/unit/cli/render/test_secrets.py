@@ -11,7 +11,7 @@ from eco2._cli.render import secrets
 from eco2._cli.render.command import build_output_files
 from eco2._engine.markers import UNKNOWN
 from eco2._engine.settings import SECRETS
-from tests.unit.cli.render.conftest import Make
+from tests.common.cli.rendering import Make
 
 SHELL_METACHARACTERS = "a'b\"c$HOME`id` \\d"
 

@@ -1,5 +1,5 @@
 from eco2._cli.render.waves import assign_waves
-from tests.unit.cli.render.conftest import Make
+from tests.common.cli.rendering import Make
 
 DEFINITION = {"group": "rabbitmq.com", "names": {"kind": "Queue"}}
 

@@ -5,7 +5,8 @@ import pytest
 
 from infra.config import settings
 from infra.config.services import Replicated
-from tests.unit.conftest import STORES, record, stack_config
+from tests.common.recording import record
+from tests.common.stacks import STORES, stack_config
 
 
 def load_settings(stack: str, **overlay: object) -> settings.Settings:

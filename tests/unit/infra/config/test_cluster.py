@@ -11,7 +11,7 @@ from infra import Cluster, Images, Operators, PostgreSQL, RabbitMQ, Redis, clust
 from infra.config.keys import defaults
 from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.flows import DNS, Addresses, DnsServers, Pods
-from tests.unit.conftest import record
+from tests.common.recording import record
 
 
 def read(**given: Any) -> Cluster:

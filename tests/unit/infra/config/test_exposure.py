@@ -10,9 +10,10 @@ from app.gateway.hosts import Hosts
 from infra.config import exposure, settings
 from infra.config.gateway import Gateway
 from infra.library.engine.checks import SettingsError
-from tests.unit.conftest import Recording, record, stack_config
-from tests.unit.infra.services.test_api_service import ARN, AWS, BALANCED, INTERNAL, OFFICE, OPEN, WITHOUT_AWS
-from tests.unit.infra.services.test_gateway import ISSUER
+from tests.common.infra.api_service import ARN, AWS, BALANCED, INTERNAL, OFFICE, OPEN, WITHOUT_AWS
+from tests.common.infra.gateway import ISSUER
+from tests.common.recording import Recording, record
+from tests.common.stacks import stack_config
 
 TLS = {"apiCertificateArn": ARN}
 ANONYMOUS, PLAIN = "apiAllowAnonymous", "apiAllowPlainHttp"

@@ -12,15 +12,13 @@ from infra.config.page import COMMON, PAGE, page
 from infra.config.services import check_webhook_secret
 from infra.config.settings import config_keys
 from infra.library.engine.checks import SettingsError
-from tests.unit.conftest import ROOT, Recording, read_config, record, stack_config
+from tests.common.infra.settings import load
+from tests.common.recording import Recording, record
+from tests.common.stacks import ROOT, read_config, stack_config
 
 SCHEMA = {key: entry for key, entry in read_config("Pulumi.yaml").items() if ":" not in key}
 TYPES = {str: "string", int: "integer", bool: "boolean", pulumi.Output[str]: "string", dict: "object"}
 TYPES[dict[str, object]] = "object"
-
-
-def load(**overlay: object) -> None:
-    record(settings.load, stack_config("dev", **overlay))
 
 
 def test_schema_has_exactly_the_keys_that_are_read() -> None:

@@ -4,7 +4,7 @@ import pytest
 import yaml
 
 from infra.config.keys import defaults
-from tests.unit.conftest import ROOT
+from tests.common.stacks import ROOT
 
 
 @pytest.mark.parametrize("stack", ["dev", "prod"])

@@ -8,7 +8,7 @@ import yaml
 
 from infra import cluster_from_config
 from infra.library.engine.checks import SettingsError
-from tests.unit.conftest import record
+from tests.common.recording import record
 
 Run = Callable[..., None]
 

@@ -14,7 +14,7 @@ from infra.library.kubernetes.api import ClusterReadError
 from infra.library.kubernetes.live import LiveCluster
 from infra.library.rabbitmq import allowed_namespaces
 from infra.library.rabbitmq.allowed_namespaces import ANNOTATION
-from tests.unit.conftest import record
+from tests.common.recording import record
 
 
 def deployed_broker(allowed):

@@ -1,7 +1,6 @@
 """Tests the resources that ``CeleryApp`` declares. tests/containers/test_celery_app.py runs an app on them."""
 
 import ast
-import base64
 import functools
 import json
 import re
@@ -18,24 +17,15 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from pulumi_kubernetes.core import v1 as core
 
-from infra import Beat, CeleryApp, Egress, Pod, RabbitMQ, RedisResults, ResultsFromSecret, Scale, Worker
+from infra import Beat, Egress, Pod, RabbitMQ, RedisResults, ResultsFromSecret, Scale, Worker
 from infra.library.celery import processes, vhost
 from infra.library.engine.checks import SettingsError
 from tests.certificates import Authority
-from tests.unit.conftest import PINNED, RecordedResource, Recording, record
+from tests.common.infra.celery_app import IMAGE, NAME, app, existing_broker, secret_values
+from tests.common.recording import Recording, record
+from tests.common.stacks import PINNED
 
-IMAGE = "registry.example/shop:1.4"
-NAME = "kubernetes.io/metadata.name"
 MONITORED = replace(PINNED, prometheus_namespace="monitoring")
-
-
-def existing_broker(**arguments: Any) -> RabbitMQ:
-    return RabbitMQ.existing("mq", namespace="mq", **{"network_policies": True, **arguments})
-
-
-def app(name: str = "shop", **arguments: Any) -> CeleryApp:
-    broker = arguments.pop("broker", None) or existing_broker()
-    return CeleryApp(name, broker=broker, **{"image": IMAGE, "app": "shop.tasks:app", **arguments})
 
 
 def full_app(name: str, broker: RabbitMQ, **arguments: Any) -> None:
@@ -57,10 +47,6 @@ def shop() -> Recording:
 
 def pod_of(stack: Recording, name: str) -> dict[str, Any]:
     return dict(stack.one("Deployment", name).spec["template"]["spec"])
-
-
-def secret_values(secret: RecordedResource) -> dict[str, str]:
-    return {key: base64.b64decode(value).decode() for key, value in secret.inputs["data"].items()}
 
 
 def policy(stack: Recording, queue: str) -> dict[str, Any]:

@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 
 from infra import Flower, HTTPRoute, Ingress, Web
-from tests.unit.conftest import record
-from tests.unit.infra.library.test_celery_app import app
+from tests.common.infra.celery_app import app
+from tests.common.recording import record
 
 TRAEFIK = "traefik.ingress.kubernetes.io/router."
 ALB = "alb.ingress.kubernetes.io/"

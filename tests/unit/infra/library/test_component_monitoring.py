@@ -1,78 +1,27 @@
 """Tests the monitoring of brokers and Celery apps. The stack has two of each, which must not be confused."""
 
-import functools
-import json
 import re
 from collections import Counter
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-import pulumi
 import pytest
 import yaml
 
-import infra as eco2
-from infra.library.kubernetes.cluster import Cluster
-from infra.library.kubernetes.flows import pods_of
-from infra.library.monitoring.brokers import watch_brokers
-from infra.library.monitoring.celery import watch_app
 from infra.library.monitoring.panels import Dashboard
-from tests.unit.conftest import ROOT, Recording, record
-from tests.unit.infra.library import test_store_alerts
-from tests.unit.infra.services.test_alert_rules import AlertCase, promtool, run_alert_case, series
-
-MONITORED = Cluster(
-    prometheus_namespace="metrics", prometheus_release="theirs", runbooks="https://wiki.example/runbooks"
+from tests.common.infra.alert_cases import AlertCase, promtool, run_alert_case, series
+from tests.common.infra.component_monitoring import (
+    DEAD,
+    MONITORED,
+    QUEUES,
+    component_alerts,
+    component_dashboards,
+    groups,
+    record_monitored,
 )
-QUEUES = ("celery", "reports.big")
-DEAD = ("dead.celery", "dead.reports.big")
-
-
-@functools.cache
-def record_monitored(has_prometheus: bool = True) -> Recording:
-    def program() -> None:
-        cluster = MONITORED if has_prometheus else Cluster()
-        opts = pulumi.ResourceOptions()
-        for name in ("mq", "other"):
-            watch_brokers(name, namespace=name, replicas=3, cluster=cluster, opts=opts)
-        for name, redis in (("shop", pods_of("shop", "shop-results", "redis")), ("blog", None)):
-            watch_app(
-                name,
-                namespace=name,
-                cluster=cluster,
-                broker={"name": "mq", "namespace": "mq"},
-                vhost=name,
-                queues=QUEUES,
-                dead_letters=DEAD,
-                redis=redis,
-                backlog=100,
-                flower={"app": "flower"} if redis else None,
-                opts=opts,
-            )
-        if has_prometheus:
-            queues = [
-                eco2.Queue(name="orders", retry_after="1m", policy={"max-length": 100}),
-                eco2.Queue(name="log", type="stream"),
-                eco2.Queue(name="exports", policy={"consumer-timeout": 7_200_000}),
-            ]
-            eco2.Vhost("shop", broker=eco2.RabbitMQ.existing("mq", namespace="mq", cluster=cluster), queues=queues)
-
-    return record(program)
-
-
-def groups() -> list[dict[str, Any]]:
-    return [group for resource in record_monitored().of_kind("PrometheusRule") for group in resource.spec["groups"]]
-
-
-def alerts() -> list[dict[str, Any]]:
-    return [rule for group in groups() for rule in group["rules"]]
-
-
-def dashboards() -> dict[str, dict[str, Any]]:
-    """Returns the dashboards by file name."""
-    maps = record_monitored().of_kind("ConfigMap")
-    return {file: json.loads(text) for resource in maps for file, text in resource.inputs["data"].items()}
+from tests.common.infra.store_alerts import store_alerts
+from tests.common.stacks import ROOT
 
 
 def queries(dashboard: dict[str, Any]) -> list[str]:
@@ -311,12 +260,12 @@ def test_alert_fires_only_when_expected_for_own_component(name: str, tmp_path: P
 def test_every_alert_has_firing_and_silent_case() -> None:
     fired = {case.alert for case in CASES.values() if case.fires}
     silent = {case.alert for case in CASES.values() if case.silent}
-    assert fired == silent == {alert["alert"] for alert in alerts()}
+    assert fired == silent == {alert["alert"] for alert in component_alerts()}
 
 
 @pytest.mark.privileged
 def test_promtool_accepts_rules_and_dashboard_queries(tmp_path: Path) -> None:
-    shown = [query for dashboard in dashboards().values() for query in queries(dashboard)]
+    shown = [query for dashboard in component_dashboards().values() for query in queries(dashboard)]
     panels = {"name": "panels", "rules": [{"record": f"q{index}", "expr": value} for index, value in enumerate(shown)]}
     file = tmp_path / "rules.yaml"
     file.write_text(yaml.safe_dump({"groups": [*groups(), panels]}))
@@ -326,7 +275,7 @@ def test_promtool_accepts_rules_and_dashboard_queries(tmp_path: Path) -> None:
 def test_metrics_page_lists_alert_severity_and_duration() -> None:
     page = (ROOT / "docs" / "reference" / "metrics.md").read_text()
     listed = re.findall(r"(?m)^\| `(\w+)` \| (critical|warning) \| .+ \| (\w+) \|$", page)
-    declared = (*alerts(), *test_store_alerts.alerts())
+    declared = (*component_alerts(), *store_alerts())
     assert set(listed) == {(alert["alert"], alert["labels"]["severity"], alert["for"]) for alert in declared}
 
 
@@ -342,15 +291,16 @@ def test_monitors_and_rules_have_release_label_and_runbook() -> None:
     monitors = [*record_monitored().of_kind("ServiceMonitor"), *record_monitored().of_kind("PrometheusRule")]
     assert {resource.metadata["labels"]["release"] for resource in monitors} == {"theirs"}
     assert all(
-        alert["annotations"]["runbook_url"] == f"{MONITORED.runbooks}#{alert['alert'].lower()}" for alert in alerts()
+        alert["annotations"]["runbook_url"] == f"{MONITORED.runbooks}#{alert['alert'].lower()}"
+        for alert in component_alerts()
     )
 
 
 def test_no_two_components_have_the_same_alert_job_or_dashboard() -> None:
-    counts = Counter((alert["alert"], *sorted(alert["labels"].items())) for alert in alerts())
+    counts = Counter((alert["alert"], *sorted(alert["labels"].items())) for alert in component_alerts())
     assert set(counts.values()) == {1}
     assert len(jobs()) == len(set(jobs())) == 7
-    shown = dashboards().values()
+    shown = component_dashboards().values()
     assert len({dashboard["uid"] for dashboard in shown}) == len({dashboard["title"] for dashboard in shown}) == 5
 
 
@@ -364,8 +314,8 @@ def jobs() -> list[str]:
 
 
 def test_queries_use_only_scraped_metrics() -> None:
-    expressions = [alert["expr"] for alert in alerts()] + [
-        query for dashboard in dashboards().values() for query in queries(dashboard)
+    expressions = [alert["expr"] for alert in component_alerts()] + [
+        query for dashboard in component_dashboards().values() for query in queries(dashboard)
     ]
     metrics = [
         found
@@ -386,7 +336,7 @@ def test_app_monitor_keeps_only_own_and_delay_queues() -> None:
 
 
 def test_app_without_redis_has_no_redis_alert() -> None:
-    app_alerts = {alert["alert"] for alert in alerts() if alert["labels"].get("celery_app") == "blog"}
+    app_alerts = {alert["alert"] for alert in component_alerts() if alert["labels"].get("celery_app") == "blog"}
     assert app_alerts == {UNCONSUMED, TOO_LONG, MISSING, "CeleryDeadLetters", "CeleryDeadLettersHeld"}
 
 

@@ -10,24 +10,15 @@ from eco2._routing.files import LARGEST_MIB
 from infra import Cluster, RabbitMQ, Vhost
 from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.definitions_file import read_definitions
-from tests.unit.conftest import PINNED, ROOT, Recording, record
-from tests.unit.policies.conftest import as_stack
-from tests.unit.policies.topologies import analyze
+from tests.common.infra.definitions_file import SAMPLE, TEXT, file, read
+from tests.common.policies.pack import as_stack
+from tests.common.policies.topologies import analyze
+from tests.common.recording import Recording, record
+from tests.common.stacks import PINNED
 
-SAMPLE = ROOT / "tests" / "data" / "definitions.json"
-TEXT = SAMPLE.read_text(encoding="utf-8")
+__all__ = ["file"]
 SECRET = "not-a-real-secret"
 SECTIONS = {"exchanges": "Exchange", "queues": "Queue", "bindings": "Binding", "policies": "Policy"}
-
-
-@pytest.fixture(scope="module")
-def file(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return tmp_path_factory.mktemp("definitions") / "definitions.json"
-
-
-def read(file: Path, content, vhost: str = "/", **options):
-    file.write_bytes(content if isinstance(content, bytes) else json.dumps(content).encode())
-    return read_definitions(file, vhost, **options)
 
 
 def adopt(file: Path, document, **arguments) -> Recording:

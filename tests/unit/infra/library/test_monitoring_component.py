@@ -8,7 +8,8 @@ import pytest
 
 from infra import Monitoring, RabbitMQ, Resources
 from infra.library.engine.checks import SettingsError
-from tests.unit.conftest import PINNED, UNSET, Recording, record
+from tests.common.recording import Recording, record
+from tests.common.stacks import PINNED, UNSET
 
 
 @functools.cache

@@ -7,7 +7,8 @@ import pytest
 from infra.library.kubernetes.cluster import Images
 from infra.library.monitoring.installation import Monitoring
 from infra.library.monitoring.receivers import AlertReceivers
-from tests.unit.conftest import PINNED, UNSET, record
+from tests.common.recording import record
+from tests.common.stacks import PINNED, UNSET
 
 DIGEST = f"@sha256:{'0' * 64}"
 

@@ -1,22 +1,12 @@
 """Tests that the operators' manifests become resources, with only the changes that the stack needs."""
 
-from typing import Any
-
 import pytest
 
-from tests.unit.conftest import Recording
-from tests.unit.infra.services.test_alerts import RUNBOOKS
+from tests.common.infra.alert_cases import RUNBOOKS
+from tests.common.infra.operators import container, env
+from tests.common.recording import Recording
 
 WEBHOOK_KINDS = ("ValidatingWebhookConfiguration", "Certificate", "Issuer")
-
-
-def container(stack: Recording, operator: str) -> dict[str, Any]:
-    found: dict[str, Any] = stack.one("Deployment", operator).spec["template"]["spec"]["containers"][0]
-    return found
-
-
-def env(stack: Recording, operator: str) -> dict[str, Any]:
-    return {entry["name"]: entry.get("value") for entry in container(stack, operator)["env"]}
 
 
 def test_manifest_objects_are_named_by_kind_and_name(dev: Recording) -> None:

@@ -19,7 +19,7 @@ from infra.library.kubernetes.live import UPSERT_VARIABLE, LiveCluster
 from infra.library.kubernetes.ownership import OWNER, Creations, Declared, check_creation, check_shared_update
 from infra.library.kubernetes.passwords import persistent_password
 from infra.library.kubernetes.shared import SHARED
-from tests.unit.conftest import record
+from tests.common.recording import record
 
 
 @dataclass(frozen=True, kw_only=True)

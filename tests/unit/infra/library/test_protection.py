@@ -6,7 +6,8 @@ import pytest
 from infra import CeleryApp, Exchange, PostgreSQL, Queue, RabbitMQ, Redis, SharedVolume, Vhost, Worker
 from infra.library.engine.checks import SettingsError
 from infra.library.protection.lifting import UNPROTECTED
-from tests.unit.conftest import PINNED, Recording, record
+from tests.common.recording import Recording, record
+from tests.common.stacks import PINNED
 
 
 def declare_shop() -> None:

@@ -1,14 +1,10 @@
 """Tests the broker configuration in the RabbitmqCluster."""
 
 from infra.library.rabbitmq.cluster import disk_free_bytes
-from tests.unit.conftest import Recording
+from tests.common.infra.rabbitmq import broker_config
+from tests.common.recording import Recording
 
 GIB = 2**30
-
-
-def broker_config(stack: Recording) -> dict[str, str]:
-    config = stack.one("RabbitmqCluster", "eco2-rabbitmq").spec["rabbitmq"]["additionalConfig"]
-    return {key: value for key, _, value in (line.partition(" = ") for line in config.splitlines())}
 
 
 def test_broker_config_sets_limits(dev: Recording) -> None:

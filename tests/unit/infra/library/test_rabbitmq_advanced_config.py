@@ -4,7 +4,8 @@ import re
 
 import pytest
 
-from tests.unit.conftest import ROOT, Recording
+from tests.common.recording import Recording
+from tests.common.stacks import ROOT
 
 
 @pytest.mark.parametrize("key", ["dead_letter_worker_publisher_confirm_timeout", "quorum_wal_max_size_bytes"])

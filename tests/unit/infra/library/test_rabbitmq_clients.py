@@ -11,7 +11,7 @@ from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.definitions import Rights
 from infra.library.rabbitmq.operators import ClusterReference
 from infra.library.rabbitmq.users import User, UserArgs
-from tests.unit.conftest import RecordedResource, Recording, record
+from tests.common.recording import RecordedResource, Recording, record
 
 TEMPORARY = {f"amq.gen-{'A' * 22}", f"spring.gen-{'-' * 22}", f"amq_{'f' * 32}"}
 NAMES = {"jobs", "jobs2", "retry.jobs", "events", "audit", "amq.default", "amq.gen-own", *TEMPORARY}

@@ -10,17 +10,13 @@ import pytest
 
 from infra import Cluster, Operators, RabbitMQ, Resources
 from infra.library.engine.checks import SettingsError
-from infra.library.kubernetes.flows import Flow, Namespace, pods_of
 from infra.library.kubernetes.manifests import ManifestError
-from infra.library.rabbitmq.definitions import Binding, Definitions, Exchange, Queue, Rights
-from infra.library.rabbitmq.topology import Topology, TopologyArgs
-from infra.library.rabbitmq.users import User, UserArgs
-from infra.services.broker import after
 from tests.certificates import Authority
-from tests.unit.conftest import PINNED, Recording, record
-from tests.unit.policies.conftest import as_stack, violations_by_rule
+from tests.common.infra.rabbitmq import allowed_ingress, app
+from tests.common.policies.pack import as_stack, violations_by_rule
+from tests.common.recording import Recording, record
+from tests.common.stacks import PINNED
 
-NAME = "kubernetes.io/metadata.name"
 ALLOWED = "rabbitmq.com/topology-allowed-namespaces"
 SMALL = {"cpu_request": "100m", "cpu_limit": "1", "memory_request": "1Gi", "memory_limit": "1Gi"}
 
@@ -29,38 +25,9 @@ def record_broker(name: str = "mq", **arguments: Any) -> Recording:
     return record(lambda: RabbitMQ(name, **{"cluster": PINNED, **arguments}))
 
 
-def app(name: str, broker: RabbitMQ) -> None:
-    """Declares an app. All apps use the same queue names and the same user name."""
-    definitions = Definitions(
-        vhost=name,
-        exchanges=[Exchange(name="tasks", type="topic")],
-        queues=[Queue(name="celery")],
-        bindings=[Binding(exchange="tasks", queue="celery", routing_key="#")],
-    )
-    topology = Topology(
-        name, TopologyArgs(namespace=name, cluster=broker.reference, definitions=definitions), after(broker)
-    )
-    permissions = Rights(name="worker", namespace=name)
-    User(f"{name}-worker", UserArgs(service=permissions, cluster=broker.reference, vhost=name), after(topology.vhost))
-    pods = pods_of(name, name, "worker")
-    broker.admit(name, name, [Flow(pods, broker.pods, (broker.port,)), Flow(pods, Namespace("db"), (5432,))])
-
-
 def objects(stack: Recording) -> list[tuple[str, str, str]]:
     found = [resource for resource in stack.resources if resource.type.startswith("kubernetes:")]
     return [(resource.type, resource.metadata.get("namespace", ""), resource.metadata["name"]) for resource in found]
-
-
-def allowed_ingress(stack: Recording, namespace: str) -> set[tuple[str, int]]:
-    """Returns the namespaces and ports that the ingress policies of ``namespace`` allow."""
-    policies = [resource for resource in stack.of_kind("NetworkPolicy") if resource.metadata["namespace"] == namespace]
-    return {
-        (peer["namespaceSelector"]["matchLabels"][NAME], port["port"])
-        for policy in policies
-        for rule in policy.spec.get("ingress", ())
-        for peer in rule["from"]
-        for port in rule["ports"]
-    }
 
 
 def test_broker_needs_only_a_name() -> None:

@@ -7,7 +7,8 @@ import pytest
 from infra import RabbitMQ
 from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.config_file import format_config
-from tests.unit.conftest import PINNED, record
+from tests.common.recording import record
+from tests.common.stacks import PINNED
 
 
 def test_additional_config_adds_and_overrides_lines() -> None:

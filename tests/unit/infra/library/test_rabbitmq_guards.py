@@ -2,30 +2,21 @@
 
 import re
 from dataclasses import replace
-from functools import cache
 
 import pulumi
 import pytest
 from pulumi.output import UNKNOWN
 
-from infra import Cluster, Exchange, Queue, RabbitMQ, Vhost
+from infra import Exchange, Queue, RabbitMQ, Vhost
 from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.changes import Change
-from infra.library.kubernetes.cluster import Images
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.topology import Topology, TopologyArgs
-from tests.unit.conftest import Recording
-from tests.unit.infra.updates import Update, deploy, preview_change
+from tests.common.infra.rabbitmq import declare_broker, deploy_once, preview
+from tests.common.infra.updates import preview_change
 
 JOBS = Queue(name="jobs", type="classic")
 EVENTS = Exchange(name="events", type="topic")
-
-
-def declare_broker(name="mq", storage_class="gp3", image="rabbitmq:4.2.9", replicas=3, **arguments) -> RabbitMQ:
-    cluster = Cluster(storage_class=storage_class, images=Images(rabbitmq=image))
-    return RabbitMQ(
-        name, cluster=cluster, replicas=replicas, install_operators=False, create_namespaces=False, **arguments
-    )
 
 
 def declare_topology(queue=JOBS, exchange=EVENTS, vhost="shop", **arguments) -> Topology:
@@ -36,13 +27,6 @@ def declare_topology(queue=JOBS, exchange=EVENTS, vhost="shop", **arguments) -> 
 
 def declare_vhost(broker="mq", **arguments) -> Vhost:
     return Vhost("shop", broker=RabbitMQ.existing(broker, namespace="mq"), **arguments)
-
-
-deploy_once = cache(deploy)
-
-
-def preview(declare, **changes) -> Recording:
-    return Update(deploy_once(declare), is_preview=True).run(lambda: declare(**changes))
 
 
 @pytest.mark.parametrize(

@@ -15,12 +15,9 @@ from infra.library.rabbitmq.cluster import amqp_port
 from infra.library.rabbitmq.trust import BrokerTrust, BrokerTrustArgs
 from infra.services.broker import declare_broker as declare_stack_broker
 from tests.certificates import Authority
-from tests.unit.conftest import CLUSTER_OPERATOR, PINNED, Recording, record, stack_config
-from tests.unit.infra.library.test_rabbitmq_component import allowed_ingress, app
-from tests.unit.infra.library.test_rabbitmq_guards import declare_broker
-
-BROKER_LABELS = {"app.kubernetes.io/name": "mq", "app.kubernetes.io/component": "rabbitmq"}
-"""The cluster operator gives these to the pods and the Service."""
+from tests.common.infra.rabbitmq import BROKER_LABELS, allowed_ingress, app, declare_broker
+from tests.common.recording import Recording, record
+from tests.common.stacks import CLUSTER_OPERATOR, PINNED, stack_config
 
 
 @pytest.fixture(scope="module")

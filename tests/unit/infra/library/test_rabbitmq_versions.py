@@ -7,7 +7,8 @@ import pytest
 from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.cluster import check_update
 from infra.library.rabbitmq.versions import find_upgrade_problem, image_version
-from tests.unit.conftest import Recording, run_stack
+from tests.common.recording import Recording
+from tests.common.stacks import run_stack
 
 DIGEST = f"@sha256:{'4' * 64}"
 

@@ -4,7 +4,7 @@ import base64
 
 import pytest
 
-from tests.unit.conftest import Recording
+from tests.common.recording import Recording
 
 REDIS = ("redis", "redis")
 

@@ -11,7 +11,8 @@ from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.cluster import Cluster
 from infra.library.stores.component import Redis
 from infra.library.stores.replicated import files
-from tests.unit.conftest import RecordedResource, Recording, record
+from tests.common.infra.replicated_redis import allowed_ingress, env, pod
+from tests.common.recording import Recording, record
 
 PASSWORD = "not-a-real-password"
 POD_NAME = "statefulset.kubernetes.io/pod-name"
@@ -33,26 +34,8 @@ def standalone() -> Recording:
     return record_redis(high_availability=False)
 
 
-def pod(resource: RecordedResource) -> dict[str, Any]:
-    spec: dict[str, Any] = resource.spec["template"]["spec"]
-    return spec
-
-
-def env(resource: RecordedResource) -> dict[str, str]:
-    return {variable["name"]: variable.get("value", "") for variable in pod(resource)["containers"][0].get("env", ())}
-
-
 def names(stack: Recording, kind: str) -> set[str]:
     return {resource.metadata["name"] for resource in stack.of_kind(kind)}
-
-
-def allowed_ingress(stack: Recording, policy: str) -> set[tuple[str, int]]:
-    return {
-        (peer["namespaceSelector"]["matchLabels"]["kubernetes.io/metadata.name"], port["port"])
-        for rule in stack.one("NetworkPolicy", policy).spec["ingress"]
-        for peer in rule["from"]
-        for port in rule["ports"]
-    }
 
 
 def test_enabling_replicas_does_not_replace_statefulset(replicated: Recording, standalone: Recording) -> None:

@@ -9,8 +9,9 @@ from pulumi import ResourceOptions
 
 import infra as eco2
 from infra.library.engine.checks import SettingsError
-from tests.unit.conftest import PINNED, record
-from tests.unit.infra.library.input_examples import plain_app
+from tests.common.infra.input_examples import plain_app
+from tests.common.recording import record
+from tests.common.stacks import PINNED
 
 
 def on(name: str, folder: str = "") -> ResourceOptions:

@@ -3,7 +3,7 @@
 from infra import Cluster, RabbitMQ
 from infra.library.rabbitmq.route_refresh import TESTED_SERIES, build_timer_variables
 from lab.builder.images import BROKER_BY_SERIES
-from tests.unit.conftest import Recording, record
+from tests.common.recording import Recording, record
 
 
 def read_broker_variables(stack: Recording) -> dict[str, str]:

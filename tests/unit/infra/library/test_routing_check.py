@@ -16,10 +16,11 @@ from infra import Binding, Exchange, Policy, Queue, RabbitMQ, Vhost
 from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.topology import Topology, TopologyArgs
-from tests.unit.conftest import PINNED, ROOT, EchoMocks, Recording, RecordingMonitor, record
-from tests.unit.infra.library.test_vhost import INVOICES, own_broker, shop
-from tests.unit.policies.conftest import as_stack
-from tests.unit.policies.topologies import analyze
+from tests.common.infra.vhost import INVOICES, own_broker, shop
+from tests.common.policies.pack import as_stack
+from tests.common.policies.topologies import analyze
+from tests.common.recording import EchoMocks, Recording, RecordingMonitor, record
+from tests.common.stacks import PINNED, ROOT
 
 EVENTS = Exchange(name="events", type="topic")
 DEAD = Exchange(name="dead")

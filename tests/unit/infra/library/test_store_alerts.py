@@ -1,46 +1,12 @@
 """Tests the alerts for Redis with Sentinel, PostgreSQL with standbys, and Alertmanager, using promtool."""
 
-import functools
 from pathlib import Path
-from typing import Any
 
-import pulumi
 import pytest
 import yaml
 
-from infra.library.kubernetes.cluster import Cluster
-from infra.library.kubernetes.flows import pods_of
-from infra.library.monitoring.alertmanager import UNDELIVERED
-from infra.library.monitoring.stores import monitor_postgres, monitor_redis
-from tests.unit.conftest import Recording, record
-from tests.unit.infra.services.test_alert_rules import AlertCase, promtool, run_alert_case, series
-
-MONITORED = Cluster(prometheus_namespace="metrics")
-
-
-@functools.cache
-def record_monitored(has_prometheus: bool = True, instances: int = 3, backup_hours: int = 1) -> Recording:
-    def program() -> None:
-        cluster = MONITORED if has_prometheus else Cluster()
-        opts = pulumi.ResourceOptions()
-        servers, sentinels = (pods_of("cache", "cache", component) for component in ("redis", "sentinel"))
-        monitor_redis("cache", servers=servers, sentinels=sentinels, pods=3, cluster=cluster, opts=opts)
-        monitor_postgres(
-            "db", namespace="db", instances=instances, backup_max_age_hours=backup_hours, cluster=cluster, opts=opts
-        )
-
-    return record(program)
-
-
-def groups() -> list[dict[str, Any]]:
-    of_stores = [
-        group for resource in record_monitored().of_kind("PrometheusRule") for group in resource.spec["groups"]
-    ]
-    return [*of_stores, {"name": "alertmanager", "rules": [UNDELIVERED.document("")]}]
-
-
-def alerts() -> list[dict[str, Any]]:
-    return [rule for group in groups() for rule in group["rules"]]
+from tests.common.infra.alert_cases import AlertCase, promtool, run_alert_case, series
+from tests.common.infra.store_alerts import groups, record_monitored, store_alerts
 
 
 def redis_primary(values: str, pod: str = "0", job: str = "cache/cache/servers") -> dict[str, str]:
@@ -177,7 +143,7 @@ def test_promtool_accepts_rules(tmp_path: Path) -> None:
 def test_every_alert_has_firing_and_silent_case() -> None:
     fired = {case.alert for case in CASES.values() if case.fires}
     silent = {case.alert for case in CASES.values() if case.silent}
-    assert fired == silent == {alert["alert"] for alert in alerts()}
+    assert fired == silent == {alert["alert"] for alert in store_alerts()}
 
 
 def test_single_instance_has_no_standby_or_backup_alerts() -> None:

@@ -6,8 +6,8 @@ import pytest
 
 from infra import PostgreSQL, Redis
 from infra.library.engine.checks import SettingsError
-from tests.unit.conftest import PINNED
-from tests.unit.infra.library.test_rabbitmq_guards import preview
+from tests.common.infra.rabbitmq import preview
+from tests.common.stacks import PINNED
 
 DEPLOYED = {"cluster": PINNED, "storage": "8Gi"}
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 import pytest
 
 from app import topology
-from tests.unit.conftest import Recording
+from tests.common.recording import Recording
 
 TOPOLOGY_KINDS = ("Vhost", "Exchange", "Queue", "Policy", "Binding")
 

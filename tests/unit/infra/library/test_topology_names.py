@@ -13,7 +13,7 @@ from infra.library.kubernetes.names import unique_name
 from infra.library.rabbitmq.definitions import Binding, Definitions, Exchange, Policy, Queue, Rights, any_of, exactly
 from infra.library.rabbitmq.topology import Topology, TopologyArgs
 from infra.library.rabbitmq.users import User, UserArgs
-from tests.unit.conftest import Recording, record
+from tests.common.recording import Recording, record
 
 BROKER = {"name": "mq", "namespace": "mq"}
 LABEL = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")

@@ -16,27 +16,13 @@ from infra.library.rabbitmq.model import draw_topology
 from infra.library.rabbitmq.queue_defaults import expand_queues
 from infra.library.rabbitmq.topology import Topology, TopologyArgs
 from tests.certificates import Authority
-from tests.unit.conftest import PINNED, ROOT, Recording, record, stack_config
-from tests.unit.policies.conftest import as_stack, violations_by_rule
+from tests.common.infra.vhost import INVOICES, own_broker, shop, specs
+from tests.common.policies.pack import as_stack, violations_by_rule
+from tests.common.recording import record
+from tests.common.stacks import PINNED, ROOT, stack_config
 
-INVOICES = Queue(name="invoices", bindings={"events": ["order.*"]}, delivery_limit=5, retry_after="30s")
 DELAYED = Queue(name="a", redelivery_delay="30s")
 CLIENT = {"namespace": "billing", "pods": {"app": "invoicer"}, "consumes": ["invoices"]}
-
-
-def shop(*queues: Queue, name: str = "shop", broker: RabbitMQ | None = None, **arguments) -> Vhost:
-    arguments.setdefault("exchanges", [Exchange(name="events", type="topic")])
-    broker = broker or RabbitMQ.existing("mq", namespace="mq")
-    return Vhost(name, broker=broker, queues=queues or [INVOICES], **arguments)
-
-
-def own_broker(tag: str) -> RabbitMQ:
-    images = replace(PINNED.images, rabbitmq=f"rabbitmq:{tag}")
-    return RabbitMQ("mq", cluster=replace(PINNED, images=images, prometheus_namespace="metrics"))
-
-
-def specs(stack: Recording, kind: str) -> dict:
-    return {resource.spec["name"]: resource.spec for resource in stack.of_kind(kind)}
 
 
 def test_default_queue_is_a_quorum_queue_whose_limits_are_in_a_policy() -> None:

@@ -15,8 +15,8 @@ from infra.library.kubernetes.broker_refusals import explain_refusal
 from infra.library.rabbitmq import deployed
 from infra.library.rabbitmq.deployed import DeployedObject, DeployedTopology
 from infra.library.rabbitmq.identity import Identity
-from tests.unit.conftest import record
-from tests.unit.infra.library.test_vhost import shop, specs
+from tests.common.infra.vhost import shop, specs
+from tests.common.recording import record
 
 MAILS = Queue(name="mails", defaults=False)
 

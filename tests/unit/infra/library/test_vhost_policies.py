@@ -9,10 +9,9 @@ from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.queue_defaults import expand_queues
 from infra.library.rabbitmq.watched_queues import select_watched_queues
-from tests.unit.conftest import Recording, record
-from tests.unit.infra.library.test_rabbitmq_guards import declare_broker
-from tests.unit.infra.library.test_rabbitmq_spec import BROKER_LABELS
-from tests.unit.infra.library.test_vhost import shop, specs
+from tests.common.infra.rabbitmq import BROKER_LABELS, declare_broker
+from tests.common.infra.vhost import shop, specs
+from tests.common.recording import Recording, record
 
 SIZE = 256 * 2**20
 QUEUES = [

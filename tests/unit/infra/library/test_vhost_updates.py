@@ -11,8 +11,8 @@ from infra import Cluster, Exchange, Operators, Queue, RabbitMQ, Vhost
 from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.deployed import DeployedTopology
 from infra.library.rabbitmq.identity import EXISTING_EXCHANGES, Identity, identify, list_needed, name_on_broker
-from tests.unit.conftest import Recording
-from tests.unit.infra.updates import Update, deploy, preview_change
+from tests.common.infra.updates import Update, deploy, preview_change
+from tests.common.recording import Recording
 
 EVENTS = Exchange(name="events")
 EXISTING = replace(EVENTS, existing=True)

@@ -16,8 +16,9 @@ from infra.library.kubernetes.default_manifests import DEFAULT_MANIFESTS
 from infra.library.kubernetes.manifests import digest
 from infra.library.kubernetes.shared import SHARED
 from infra.library.postgres.component import PostgreSQL
-from tests.unit.cli import clusters
-from tests.unit.conftest import PINNED, POSTGRES_OPERATOR, record
+from tests.common.cli import clusters
+from tests.common.recording import record
+from tests.common.stacks import PINNED, POSTGRES_OPERATOR
 
 DEFAULT = DEFAULT_MANIFESTS["postgresOperatorManifest"].version
 

@@ -4,7 +4,6 @@ import json
 import random
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any
 
 import pytest
 
@@ -12,17 +11,13 @@ from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.cluster import Cluster, Images
 from infra.library.kubernetes.resources import Resources
 from infra.library.postgres.backups import Backups, Bucket, Restore
-from infra.library.postgres.component import PostgreSQL
 from infra.library.postgres.spec import major_version
 from infra.library.postgres.updates import check_restore
-from tests.unit.conftest import PINNED, Recording, record
+from tests.common.infra.store_alerts import database
+from tests.common.stacks import PINNED
 
 BUCKET = Bucket(url="s3://backups/shop")
 WITH_KEYS = Bucket(url="s3://backups/old", endpoint="http://s3.s3.svc:8333", access_key_id="a", secret_access_key="b")
-
-
-def database(**arguments: Any) -> Recording:
-    return record(lambda: PostgreSQL("db", **{"password": "not-a-real-password", "cluster": PINNED, **arguments}))
 
 
 def test_single_instance_has_no_standby_and_scales_in_place() -> None:

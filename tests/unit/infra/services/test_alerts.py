@@ -9,10 +9,12 @@ from app.topology import REPLAYED_QUEUES as REPLAYED
 from infra.config import settings
 from infra.library.monitoring.queries import of_queues
 from infra.services.monitoring import queries
-from tests.unit.conftest import ROOT, Recording, record, stack_config
-from tests.unit.infra.library import test_component_monitoring, test_store_alerts
+from tests.common.infra.alert_cases import RUNBOOKS
+from tests.common.infra.component_monitoring import component_alerts
+from tests.common.infra.store_alerts import store_alerts
+from tests.common.recording import Recording, record
+from tests.common.stacks import ROOT, stack_config
 
-RUNBOOKS = ROOT / "docs" / "runbooks.md"
 FORMER_RUNBOOKS = ROOT / "infra" / "monitoring" / "RUNBOOKS.md"
 """Alerts of earlier releases link to its sections."""
 
@@ -27,7 +29,7 @@ def alerts(stack: Recording) -> dict[str, dict[str, Any]]:
 
 
 def test_alerts_match_runbook_sections(each_stack: Recording) -> None:
-    of_library = {alert["alert"] for alert in (*test_component_monitoring.alerts(), *test_store_alerts.alerts())}
+    of_library = {alert["alert"] for alert in (*component_alerts(), *store_alerts())}
     for page, names in ((RUNBOOKS, of_library.union(alerts(each_stack))), (FORMER_RUNBOOKS, set(alerts(each_stack)))):
         assert sorted(re.findall(r"^## (\w+)$", page.read_text(), re.MULTILINE)) == sorted(names)
 

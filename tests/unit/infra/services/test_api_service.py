@@ -2,7 +2,6 @@
 
 import json
 
-import pulumi
 import pytest
 
 from infra.config import settings
@@ -12,44 +11,23 @@ from infra.library.kubernetes.flows import Addresses, Namespace
 from infra.library.kubernetes.workload import Exposure
 from infra.services import api_service, gateway
 from infra.services.flows import API, GATEWAY, PROMETHEUS
-from tests.unit.conftest import RecordedResource, Recording, record, stack_config
-from tests.unit.infra.services.test_network import flow_table
-from tests.unit.policies.conftest import as_stack, changed, messages
-from tests.unit.policies.test_network import FOR_ANYBODY, RANGES, SERVER, annotated
-
-AWS = "service.beta.kubernetes.io/aws-load-balancer-"
-ARN = "arn:aws:acm:ap-northeast-2:123456789012:certificate/0a1b2c3d-0000-4000-8000-000000000000"
-OFFICE = "203.0.113.0/24"
-PRIVATE = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10"]
-INTERNAL = {"apiLoadBalancerScheme": "internal"}
-WITHOUT_AWS = {"awsClusterName": ""}
-BALANCED = {"apiServiceType": "LoadBalancer"}
-OPEN = BALANCED | {"apiAllowAnonymous": "true", "apiAllowPlainHttp": "true"}
-
-
-def service(stack: Recording) -> RecordedResource:
-    return stack.one("Service", "scan-api", "scan")
-
-
-def exposure(*, pods_end_tls: bool = False, **overlay: object) -> Exposure:
-    """Returns the exposure of prod with a load balancer. This saves the second that recording the stack takes."""
-    config = stack_config("prod", **BALANCED | overlay)
-    read = []
-    record(lambda: read.append(settings.read(Api)), config)
-    on_aws = bool(config["eco2:awsClusterName"])
-    return api_service.build_service_exposure(read[0], gateway.HTTP, on_aws=on_aws, pods_end_tls=pods_end_tls)
-
-
-def aws_annotations(of: Recording | Exposure) -> dict[str, str]:
-    annotations = of.annotations if isinstance(of, Exposure) else service(of).metadata["annotations"]
-    return {name.removeprefix(AWS): value for name, value in annotations.items() if name.startswith(AWS)}
-
-
-def warnings(monkeypatch: pytest.MonkeyPatch, **overlay: object) -> list[str]:
-    warnings: list[str] = []
-    monkeypatch.setattr(pulumi.log, "warn", warnings.append)
-    record(settings.load, stack_config("prod", **{"highAvailability": True} | OPEN | overlay))
-    return warnings
+from tests.common.infra.api_service import (
+    ARN,
+    AWS,
+    BALANCED,
+    INTERNAL,
+    OFFICE,
+    PRIVATE,
+    WITHOUT_AWS,
+    aws_annotations,
+    exposure,
+    warnings,
+)
+from tests.common.infra.network import flow_table
+from tests.common.policies.network import FOR_ANYBODY, RANGES, SERVER, annotated
+from tests.common.policies.pack import as_stack, changed, messages
+from tests.common.recording import Recording, record
+from tests.common.stacks import stack_config
 
 
 def test_cluster_ip_service_admits_only_client_cidrs() -> None:

@@ -7,11 +7,12 @@ import pytest
 from infra.config import settings
 from infra.library.engine.checks import SettingsError
 from infra.services.aws.cloud import cloud
-from tests.unit.conftest import ROOT, STORES, TEMPLATE_VERSION, RecordedResource, Recording, record, stack_config
+from tests.common.infra.services import NODES_AND_PODS
+from tests.common.recording import TEMPLATE_VERSION, RecordedResource, Recording, record
+from tests.common.stacks import ROOT, STORES, stack_config
 
 CLUSTER = "eco2-prod"
 SUBNETS = ["subnet-0000000a", "subnet-0000000b", "subnet-0000000c"]
-NODES_AND_PODS = "sg-0000000d"
 
 
 def aws_only(**overlay: object) -> Recording:

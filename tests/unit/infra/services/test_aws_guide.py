@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from infra.config.aws import ZONES
-from tests.unit.conftest import ROOT
+from tests.common.stacks import ROOT
 
 FILES = ROOT / "infra" / "services" / "aws"
 RESOURCES = yaml.safe_load((FILES / "github-roles.yaml").read_text())["Resources"]

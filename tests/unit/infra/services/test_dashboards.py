@@ -8,9 +8,9 @@ import pytest
 
 from infra.library.monitoring.panels import COLUMNS, Dashboard, quantiles
 from infra.services.monitoring.dashboards.configmaps import ALL
-from tests.unit.conftest import Recording
-from tests.unit.infra.library import test_component_monitoring
-from tests.unit.infra.services.test_alerts import RUNBOOKS
+from tests.common.infra.alert_cases import RUNBOOKS
+from tests.common.infra.component_monitoring import component_dashboards
+from tests.common.recording import Recording
 
 
 def documents(stack: Recording) -> list[dict[str, Any]]:
@@ -60,9 +60,7 @@ def test_quantiles_use_histogram_buckets() -> None:
 
 def test_runbook_panels_exist() -> None:
     titles = {panel.title for dashboard in ALL for panel in dashboard.panels}
-    titles |= {
-        panel["title"] for dashboard in test_component_monitoring.dashboards().values() for panel in dashboard["panels"]
-    }
+    titles |= {panel["title"] for dashboard in component_dashboards().values() for panel in dashboard["panels"]}
     named = set(re.findall(r'panel "([^"]+)"', RUNBOOKS.read_text()))
     assert named
     assert named <= titles

@@ -2,7 +2,6 @@
 
 import json
 import re
-from typing import Any
 
 import pytest
 
@@ -14,39 +13,12 @@ from infra.library.kubernetes.flows import Addresses, Flow, Namespace
 from infra.library.kubernetes.resources import amount
 from infra.services.flows import API, AUTHZ, GATEWAY, PROMETHEUS
 from infra.services.monitoring.dashboards.configmaps import ALL
-from tests.unit.conftest import RecordedResource, Recording, record, stack_config
-from tests.unit.infra.services.test_network import flow_table
+from tests.common.infra.gateway import ISSUER, configuration, pod, public_service
+from tests.common.infra.network import flow_table
+from tests.common.recording import Recording, record
+from tests.common.stacks import stack_config
 
 KEYS = '{"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": "1", "x": "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}'
-ISSUER = {
-    "authIssuer": "https://issuer.example",
-    "authAudience": "eco2",
-    "authJwksUri": "https://issuer.example/jwks.json",
-}
-
-
-def public_service(stack: Recording) -> RecordedResource:
-    return stack.one("Service", "scan-api", "scan")
-
-
-def pod(stack: Recording) -> dict[str, Any]:
-    found: dict[str, Any] = stack.one("Deployment", "gateway").spec["template"]
-    return found
-
-
-def configuration(stack: Recording) -> dict[str, Any]:
-    found: dict[str, Any] = json.loads(stack.one("ConfigMap", "gateway").inputs["data"]["envoy.json"])
-    return found
-
-
-def upstreams(stack: Recording) -> dict[str, tuple[str, int]]:
-    """Returns the host and port of each Envoy cluster."""
-    found = {}
-    for cluster in configuration(stack)["static_resources"]["clusters"]:
-        address = cluster["load_assignment"]["endpoints"][0]["lb_endpoints"][0]["endpoint"]["address"]
-        if "socket_address" in address:
-            found[cluster["name"]] = (address["socket_address"]["address"], address["socket_address"]["port_value"])
-    return found
 
 
 def test_public_service_selects_gateway_once_ready(each_stack: Recording) -> None:

@@ -4,14 +4,8 @@ from typing import Any
 
 import pytest
 
-from tests.unit.conftest import RecordedResource, Recording
-
-JOBS = ("character-migration", "character-warm-up")
-
-
-def job(stack: Recording, name: str) -> RecordedResource:
-    (job,) = (resource for resource in stack.of_kind("Job") if resource.name == name)
-    return job
+from tests.common.infra.services import JOBS, job
+from tests.common.recording import Recording
 
 
 def template(stack: Recording, name: str) -> dict[str, Any]:

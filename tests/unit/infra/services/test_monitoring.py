@@ -10,8 +10,8 @@ from infra.library.monitoring.operator import DEFINITIONS
 from infra.library.monitoring.targets import TIMEOUT_SECONDS
 from infra.library.rabbitmq.operators import DEFAULT_RELEASES
 from infra.services.monitoring.targets import REDIS, Targets, TargetsArgs, targets
-from tests.unit.conftest import Recording, record
-from tests.unit.infra.services.test_pods import SERVICES
+from tests.common.infra.services import WORKLOADS, monitored
+from tests.common.recording import Recording, record
 
 UNNAMED_METRICS_PORTS = {"scan-api": 8000, "messaging-topology-operator": 8080, "prometheus-operator": 8080}
 """Where the workloads without a port named `metrics` serve their metrics."""
@@ -26,10 +26,6 @@ OPTIONAL_JOBS = {
 }
 
 
-def monitored(stack: Recording) -> set[str]:
-    return {resource.metadata["name"] for resource in stack.of_kind("ServiceMonitor")}
-
-
 def operator_container(stack: Recording) -> dict[str, Any]:
     found: dict[str, Any] = stack.one("Deployment", "prometheus-operator").spec["template"]["spec"]["containers"][0]
     return found
@@ -37,7 +33,7 @@ def operator_container(stack: Recording) -> dict[str, Any]:
 
 def test_every_workload_is_monitored(each_stack: Recording) -> None:
     operators = {"rabbitmq-cluster-operator", "messaging-topology-operator", "prometheus-operator"}
-    assert monitored(each_stack) == {*SERVICES, *operators, "rabbitmq", "prometheus"}
+    assert monitored(each_stack) == {*WORKLOADS, *operators, "rabbitmq", "prometheus"}
 
 
 def test_monitor_selects_one_service_and_port(each_stack: Recording) -> None:

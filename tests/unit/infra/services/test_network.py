@@ -6,10 +6,8 @@ from typing import Any, get_type_hints
 
 import pytest
 
-from infra.config.gateway import Gateway
 from infra.config.keys import Key
 from infra.config.network import Network, cidrs
-from infra.config.services import Model, Tracing
 from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.flows import (
     DNS,
@@ -36,65 +34,11 @@ from infra.services.flows import (
     USE_POSTGRES,
     USE_REDIS,
     dns_servers,
-    flows,
 )
 from infra.services.network import policed
-from tests.unit.conftest import RecordedResource, Recording, read_config
-
-Policy = dict[str, Any]
-
-
-def settings(**changed: Any) -> Network:
-    everywhere = dict.fromkeys(("client_cidrs", "kubernetes_api_cidrs", "model_cidrs"), "0.0.0.0/0")
-    values: dict[str, Any] = {
-        "store_cidrs": "10.0.0.0/8",
-        "otlp_cidrs": "10.0.0.0/8",
-        "gateway_namespace": "",
-        "prometheus_namespace": "watch",
-        "keda_namespace": "keda",
-        "istio": False,
-    }
-    return Network(**{**everywhere, **values, **changed})
-
-
-def model(url: str) -> Model:
-    return Model(base_url=url, api_key=None, vision="v", answer="a")  # type: ignore[arg-type]
-
-
-def gateway(issuer: str) -> Gateway:
-    keys = {"audience": "eco2", "jwks_uri": f"{issuer}/jwks.json"} if issuer else {"audience": "", "jwks_uri": ""}
-    size = {"cpu_request": "1", "cpu_limit": "1", "memory_request": "1Gi", "memory_limit": "1Gi"}
-    return Gateway(replicas=1, issuer=issuer, jwks="", **keys, **size)
-
-
-def flow_table(
-    url: str = "https://api.example/v1",
-    *,
-    issuer: str = "",
-    otlp_endpoint: str = "",
-    own_stores: bool = True,
-    own_prometheus: bool = True,
-    topology_webhooks: bool = False,
-    **changed: Any,
-) -> tuple[Flow, ...]:
-    network = settings(**changed)
-    return flows(
-        network,
-        model(url),
-        Tracing(endpoint=otlp_endpoint),
-        amqp_port=5672,
-        keda=False,
-        own_redis=own_stores,
-        own_postgres=own_stores,
-        own_prometheus=own_prometheus,
-        topology_webhooks=topology_webhooks,
-        own_gateway=None if network.gateway_namespace else gateway(issuer),
-    )
-
-
-def policies(stack: Recording, namespace: str) -> dict[str, Policy]:
-    found = [resource for resource in stack.of_kind("NetworkPolicy") if resource.metadata["namespace"] == namespace]
-    return {resource.metadata["name"]: resource.spec for resource in found}
+from tests.common.infra.network import flow_table, peers_and_ports, policies, settings
+from tests.common.recording import RecordedResource, Recording
+from tests.common.stacks import read_config
 
 
 def pods_of(stack: Recording) -> Iterator[tuple[str, dict[str, str]]]:
@@ -135,12 +79,6 @@ def test_flow_table_matches_pods(each_stack: Recording) -> None:
     assert len(stack_pods) == len(kinds)
     for namespace, labels in stack_pods:
         assert len([kind for kind in kinds if covers(kind, namespace, labels)]) == 1, f"{namespace} {labels}"
-
-
-def peers_and_ports(spec: Policy, side: str) -> Iterator[tuple[dict[str, Any], tuple[int, ...]]]:
-    for rule in spec.get(side.lower(), ()):
-        for peer in rule["from" if side == "Ingress" else "to"]:
-            yield peer, tuple(port["port"] for port in rule["ports"])
 
 
 def test_ingress_and_egress_rules_are_symmetric(each_stack: Recording) -> None:

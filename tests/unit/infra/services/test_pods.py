@@ -5,10 +5,10 @@ from typing import Any
 
 import pytest
 
-from app import topology
 from infra.library.kubernetes.resources import amount
 from tests.common.additions import ADDED_WORKERS
-from tests.unit.conftest import Recording
+from tests.common.infra.services import WORKLOADS
+from tests.common.recording import Recording
 
 ALLOWED_VOLUMES = {
     "configMap",
@@ -23,9 +23,8 @@ ALLOWED_VOLUMES = {
 FORBIDDEN = ("hostNetwork", "hostPID", "hostIPC", "hostUsers")
 
 Pod = dict[str, Any]
-SERVICES = (*(service.name for service in topology.SERVICES), "gateway", "redis", "postgres")
 JOBS = ("character-migration", "character-warm-up")
-OWN_WORKLOADS = (*SERVICES, *JOBS)
+OWN_WORKLOADS = (*WORKLOADS, *JOBS)
 
 
 def pods(stack: Recording) -> Iterator[tuple[str, Pod]]:
@@ -118,7 +117,7 @@ CPU_HEADROOM = 0.3
 
 
 def test_dev_stack_fits_two_core_node_during_update(dev: Recording) -> None:
-    built_in = set(SERVICES) - {worker.name for worker in ADDED_WORKERS}
+    built_in = set(WORKLOADS) - {worker.name for worker in ADDED_WORKERS}
     requested = sum(
         amount(container["resources"]["requests"]["cpu"]) * resource.spec["replicas"]
         for kind in ("Deployment", "StatefulSet")
@@ -148,7 +147,7 @@ def test_our_pods_have_a_read_only_root_and_no_token(name: str, each_stack: Reco
     assert all(container["securityContext"]["readOnlyRootFilesystem"] for container in pod["containers"])
 
 
-@pytest.mark.parametrize("name", SERVICES)
+@pytest.mark.parametrize("name", WORKLOADS)
 def test_services_have_probes(name: str, each_stack: Recording) -> None:
     pod = dict(pods(each_stack))[name]
     # Check only the main container: a store's metrics sidecar must not affect readiness.

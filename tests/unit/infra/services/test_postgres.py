@@ -7,13 +7,12 @@ from typing import Any
 import pytest
 
 from infra.services.postgres.server import START
-from tests.unit.conftest import Recording
-
-POSTGRES = ("postgres", "postgres")
+from tests.common.infra.services import POSTGRES_SERVER
+from tests.common.recording import Recording
 
 
 def files(stack: Recording) -> dict[str, str]:
-    found: dict[str, str] = stack.one("ConfigMap", *POSTGRES).inputs["data"]
+    found: dict[str, str] = stack.one("ConfigMap", *POSTGRES_SERVER).inputs["data"]
     return found
 
 
@@ -23,7 +22,7 @@ def config(stack: Recording) -> dict[str, str]:
 
 
 def pod(stack: Recording) -> dict[str, Any]:
-    found: dict[str, Any] = stack.one("StatefulSet", *POSTGRES).spec["template"]["spec"]
+    found: dict[str, Any] = stack.one("StatefulSet", *POSTGRES_SERVER).spec["template"]["spec"]
     return found
 
 
@@ -54,7 +53,7 @@ def test_network_connections_require_password(each_stack: Recording) -> None:
 
 def test_postgres_password_is_passed_by_file(dev: Recording) -> None:
     assert "not-a-real-database-password" not in str(container(dev)) + str(files(dev))
-    values = dev.one("Secret", *POSTGRES).inputs["data"]
+    values = dev.one("Secret", *POSTGRES_SERVER).inputs["data"]
     assert base64.b64decode(values["password"]) == b"not-a-real-database-password"
 
 
@@ -108,10 +107,10 @@ def test_probes_tolerate_crash_recovery(each_stack: Recording) -> None:
 
 
 def test_standalone_postgres_has_one_pod(each_stack: Recording) -> None:
-    assert each_stack.one("StatefulSet", *POSTGRES).spec["replicas"] == 1
+    assert each_stack.one("StatefulSet", *POSTGRES_SERVER).spec["replicas"] == 1
 
 
 def test_postgres_service_has_stable_ip(dev: Recording) -> None:
-    assert "clusterIP" not in dev.one("Service", *POSTGRES).spec
-    assert dev.one("StatefulSet", *POSTGRES).spec["serviceName"] == "postgres-headless"
+    assert "clusterIP" not in dev.one("Service", *POSTGRES_SERVER).spec
+    assert dev.one("StatefulSet", *POSTGRES_SERVER).spec["serviceName"] == "postgres-headless"
     assert dev.one("Service", "postgres-headless", "postgres").spec["clusterIP"] == "None"

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.conftest import Recording
+from tests.common.recording import Recording
 
 
 def container(stack: Recording, name: str) -> dict[str, Any]:

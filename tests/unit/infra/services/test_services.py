@@ -3,46 +3,18 @@
 from typing import Any
 
 import pytest
-from pydantic_settings import BaseSettings
 
-from app import settings, topology
-from tests.unit.conftest import RecordedResource, Recording
+from tests.common.infra.services import (
+    ENVIRONMENTS,
+    POSTGRES,
+    SERVICES,
+    SETTINGS_CLASSES,
+    container,
+    env,
+    workload,
+)
+from tests.common.recording import RecordedResource, Recording
 
-BROKER = {"RABBITMQ_HOST", "RABBITMQ_PORT", "RABBITMQ_VHOST", "RABBITMQ_USERNAME", "RABBITMQ_PASSWORD", "LOG_LEVEL"}
-REDIS = {"REDIS_HOST", "REDIS_PORT", "REDIS_PASSWORD"}
-POSTGRES = {"POSTGRES_HOST", "POSTGRES_PORT", "POSTGRES_DATABASE", "POSTGRES_USERNAME", "POSTGRES_PASSWORD"}
-MODEL = {"MODEL_BASE_URL", "MODEL_API_KEY", "MODEL_VISION", "MODEL_ANSWER"}
-RECORD = {"STATE_TTL_SECONDS"}
-WEBHOOKS = {"WEBHOOK_SECRET", "WEBHOOK_PRIVATE_CIDRS"}
-CHARACTER = {"CHARACTER_HOST", "CHARACTER_PORT"}
-
-ADMISSION = {"OUTBOX_MAX_ENTRIES", "USER_OPEN_SCANS", "USER_SCANS_PER_DAY"}
-ENVIRONMENTS = {
-    "scan-api": BROKER | REDIS | RECORD | CHARACTER | WEBHOOKS | ADMISSION,
-    "scan-worker": BROKER | REDIS | RECORD | MODEL | {"WORKER_CONCURRENCY", "IMAGE_URL_DOWNLOADER"},
-    "reward-worker": BROKER | REDIS | RECORD | CHARACTER,
-    "webhook-worker": BROKER | REDIS | WEBHOOKS,
-    "celery-beat": BROKER | {"DEADLETTER_REPLAY_SECONDS"},
-    "character": BROKER | POSTGRES | {"EVENT_RETENTION_DAYS"},
-    "character-worker": BROKER | POSTGRES,
-    "users-worker": BROKER | POSTGRES,
-    "authz": BROKER | REDIS,
-    "character-migration": POSTGRES,
-    "character-warm-up": BROKER | POSTGRES,
-}
-SETTINGS_CLASSES: dict[str, type[BaseSettings]] = {
-    "scan-api": settings.ApiSettings,
-    "scan-worker": settings.ScanWorkerSettings,
-    "reward-worker": settings.RewardWorkerSettings,
-    "webhook-worker": settings.WebhookWorkerSettings,
-    "celery-beat": settings.BeatSettings,
-    "character": settings.CharacterSettings,
-    "character-worker": settings.SaverSettings,
-    "users-worker": settings.SaverSettings,
-    "authz": settings.AuthzSettings,
-    "character-migration": settings.PostgresSettings,
-    "character-warm-up": settings.CharacterSettings,
-}
 COMMANDS = {
     "scan-api": "python -m app.api",
     "scan-worker": "celery -A app worker",
@@ -58,21 +30,6 @@ COMMANDS = {
 }
 SERVICE_PORTS = {"scan-api": ("scan-api-pods", 8000), "character": ("character", 50051), "authz": ("authz", 50052)}
 """The name and port of each service's Kubernetes Service."""
-SERVICES = {service.name: service for service in topology.SERVICES}
-
-
-def workload(stack: Recording, name: str) -> RecordedResource:
-    (found,) = (resource for kind in ("Deployment", "Job") for resource in stack.of_kind(kind) if resource.name == name)
-    return found
-
-
-def container(stack: Recording, name: str) -> dict[str, Any]:
-    found: dict[str, Any] = workload(stack, name).spec["template"]["spec"]["containers"][0]
-    return found
-
-
-def env(stack: Recording, name: str) -> dict[str, Any]:
-    return {entry["name"]: entry for entry in container(stack, name)["env"]}
 
 
 def test_every_declared_service_has_pods(each_stack: Recording) -> None:

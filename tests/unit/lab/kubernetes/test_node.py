@@ -1,18 +1,8 @@
 from pathlib import Path
 
 from lab.kubernetes.node import NodeSpec, NodeState, NodeStatus
-from lab.kubernetes.process import Process, RunningProcess
-
-SPEC = NodeSpec(
-    name="control",
-    namespace="eco2-n0",
-    processes=(Process(name="etcd", command=("etcd", "--x"), needs=("http://a",), ready="http://b"),),
-    private_directories={"/run/containerd": "/run/eco2-lab/nodes/control/run"},
-    search_path="/tools",
-    authority=Path("/pki/ca.crt"),
-    log=Path("/log"),
-    status=Path("/status"),
-)
+from lab.kubernetes.process import RunningProcess
+from tests.common.lab.node import SPEC
 
 
 def test_node_spec_round_trips(tmp_path: Path) -> None:

@@ -6,8 +6,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from lab.kubernetes.process import Process
+from tests.common.lab.node import SPEC
 from tests.common.platforms import linux_only
-from tests.unit.lab.kubernetes.test_node import SPEC
 
 NODE_SCRIPT = """
 import sys

@@ -10,7 +10,7 @@ import pytest
 
 from lab.netpol.policies import BEFORE_TRANSLATION, EGRESS, ClusterState, Object
 from lab.netpol.rules import build_nft_ruleset
-from tests.unit.lab.netpol.test_netpol_rules import NODE, namespace, pod, policy
+from tests.common.lab.netpol import NODE, namespace, pod, policy
 
 pytestmark = pytest.mark.privileged
 

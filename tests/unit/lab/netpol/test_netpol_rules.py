@@ -5,7 +5,6 @@ from typing import Any
 
 import pytest
 
-from lab.kubernetes.nodes import Node
 from lab.netpol.policies import (
     BEFORE_TRANSLATION,
     EGRESS,
@@ -19,39 +18,9 @@ from lab.netpol.policies import (
     selector_matches,
 )
 from lab.netpol.rules import build_nft_ruleset
+from tests.common.lab.netpol import NODE, namespace, pod, policy
 
-NODE = Node(name="control", index=0)
 ALL: dict[str, Any] = {}
-
-
-def pod(name: str, address: str, namespace: str = "shop", **changes: Any) -> Object:
-    """Returns a running pod on NODE, with its name as its ``app`` label."""
-    changes = {"phase": "Running", "created": "2026-01-01T00:00:00Z", "ports": [], "node": NODE.name} | changes
-    return {
-        "metadata": {
-            "namespace": namespace,
-            "name": name,
-            "uid": f"{namespace} {name} {address}",
-            "labels": {"app": name},
-            "annotations": changes.get("annotations"),
-            "creationTimestamp": changes["created"],
-        },
-        "spec": {
-            "nodeName": changes["node"],
-            "hostNetwork": changes.get("hostNetwork", False),
-            "containers": [{"name": "one", "ports": changes["ports"]}],
-            "initContainers": changes.get("initContainers", []),
-        },
-        "status": {"phase": changes["phase"], "podIP": address},
-    }
-
-
-def policy(spec: Object, namespace: str = "shop") -> Object:
-    return {"metadata": {"namespace": namespace, "name": "policy"}, "spec": spec}
-
-
-def namespace(name: str) -> Object:
-    return {"metadata": {"name": name, "labels": {"kubernetes.io/metadata.name": name}}}
 
 
 HTTP = [{"name": "http", "containerPort": 8080}, {"name": "http", "containerPort": 8081, "protocol": "UDP"}]

@@ -4,16 +4,7 @@ import json
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from tests.unit.cli.check.samples import (
-    BINDINGS,
-    EXCHANGES,
-    MANIFESTS,
-    QUEUES,
-    SOUND,
-    VHOSTS,
-    inside,
-    manifest,
-)
+from tests.common.cli.samples import BINDINGS, EXCHANGES, MANIFESTS, QUEUES, SOUND, VHOSTS, inside, manifest
 
 
 class Layout(NamedTuple):

@@ -9,7 +9,7 @@ from policies.pack import Analyzer
 from policies.registry import RULES
 from policies.resources import Resource
 from policies.stack_settings import ALL, LEVEL, load_settings
-from tests.unit.policies.conftest import make_resource
+from tests.common.policies.pack import make_resource
 
 LEVELS = {protocol.MANDATORY: "blocked", protocol.ADVISORY: "advisory"}
 
@@ -93,3 +93,11 @@ def analyze(resources: Iterable[Resource], settings: dict[str, Any] | None = Non
         f"{LEVELS[item.enforcementLevel]} {item.policyName}: {item.message.removeprefix(item.description).strip()}"
         for item in found
     ]
+
+
+INVALID = "require-valid-topology"
+DUPLICATE = "forbid-duplicate-declarations"
+IGNORED = "forbid-ignored-settings"
+LOSS = "forbid-message-loss"
+LOOP = "forbid-message-loops"
+BROKER = plain("RabbitmqCluster", "mq")

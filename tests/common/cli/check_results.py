@@ -7,7 +7,7 @@ from eco2._cli.preflight import checks
 from eco2._cli.setup.command import apply_fixes
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
-from tests.unit.cli.clusters import FakeCluster
+from tests.common.cli.clusters import FakeCluster
 
 Stacks = Callable[..., Stack]
 

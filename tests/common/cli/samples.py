@@ -1,8 +1,11 @@
 """Builds a small topology in both formats. Its queue ``work`` dead-letters through ``dead`` to ``parked``."""
 
 import yaml
+from hypothesis import HealthCheck, settings
+from hypothesis import strategies as st
 
-from tests.unit.cli.check.conftest import SECRET
+from tests.common.cli.check import SECRET
+from tests.common.cli.check import check as check
 
 _COMMON = {"vhost": "shop", "durable": True, "auto_delete": False, "arguments": {}}
 VHOSTS = {"vhosts": [{"name": "shop"}], "users": [{"name": "app", "password": SECRET, "tags": ""}]}
@@ -46,3 +49,7 @@ MANIFESTS = {
 
 def inside(folder: str, files: dict, *, without: str = "") -> dict:
     return {f"{folder}/{name}": content for name, content in files.items() if name != without}
+
+
+TEXTS = st.text('{}"\\\n:#a1 é', max_size=5)
+seeded = settings(derandomize=True, deadline=None, suppress_health_check=list(HealthCheck))

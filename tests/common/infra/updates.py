@@ -14,7 +14,7 @@ import grpc
 import pulumi
 from pulumi.runtime.proto import resource_pb2
 
-from tests.unit.conftest import RecordedResource, Recording, RecordingMonitor, record
+from tests.common.recording import RecordedResource, Recording, RecordingMonitor, record
 
 _PROVIDER = "pulumi:providers:kubernetes"
 _NEED_AN_ENGINE = ("engine.state", "engine.renames", "kubernetes.hooks", "rabbitmq.deployed")

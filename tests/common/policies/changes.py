@@ -5,8 +5,8 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from policies.workloads import POSTGRES
-from tests.slow import variants
-from tests.unit.conftest import AWS_BACKUPS, STORES
+from tests.common.infra import variants
+from tests.common.stacks import AWS_BACKUPS, STORES
 
 DROPPED, UNPROTECTED, IN_PLAIN = "dropped", "unprotected", "in plain"
 """Changes to a whole resource: it is removed, loses its protection, or has its secrets unencrypted."""

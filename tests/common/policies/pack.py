@@ -1,4 +1,4 @@
-"""Provides small resources for testing single rules, and whole stacks in the form that the rules receive."""
+"""Runs the policy pack on resources."""
 
 import copy
 import functools
@@ -11,7 +11,8 @@ from policies.registry import RULES
 from policies.resources import Properties, Resource, Stack
 from policies.rule import Rule
 from policies.stack_settings import LEVEL, load_settings
-from tests.unit.conftest import Recording, run_stack
+from tests.common.recording import Recording
+from tests.common.stacks import run_stack
 
 TOKENS = {
     "Deployment": "apps/v1",
@@ -177,3 +178,15 @@ class Case:
         assert not stopped[0].startswith("Undecided"), stopped
         assert any(self.says in message for message in stopped), stopped
         assert not any("itself failed" in message for message in stopped), stopped
+
+
+def describe_violations(stack: str, **overlay: str) -> list[str]:
+    violations = violations_by_rule(recorded_stack(stack, **overlay), stack)
+    return [report.message for reports in violations.values() for report in reports]
+
+
+def declared(token: str, *secrets: str, name: str = "web", **properties: Any) -> Resource:
+    if not token.startswith("aws:"):
+        token = f"kubernetes:{token}"
+        properties = {"metadata": {"name": name, "namespace": "shop"}, **properties}
+    return make_resource(token, name, properties, secrets, urn=f"urn:pulumi:prod::eco2::{token}::{name}")

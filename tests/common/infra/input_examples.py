@@ -5,7 +5,7 @@ from typing import Any
 
 import infra as eco2
 from infra.library.kubernetes.flows import Flow, Namespace
-from tests.unit.conftest import PINNED, UNSET
+from tests.common.stacks import PINNED, UNSET
 
 MARK = "zz"
 Call = Callable[..., Any]

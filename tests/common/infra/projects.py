@@ -1,0 +1,92 @@
+"""Records the stacks and templates, from the working tree or from a release's files."""
+
+import contextlib
+import functools
+import gc
+import runpy
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from tests.common.recording import Recording, record
+from tests.common.stacks import IMAGES, ROOT, STORES, UNSET
+
+Json = dict[str, Any]
+
+
+@dataclass(frozen=True)
+class Project:
+    """A stack of a program in the repository, with ``settings`` overriding its stack file."""
+
+    name: str
+    stack: str
+    folder: str = "."
+    settings: Json = field(default_factory=dict, compare=False)
+    declares_settings: bool = True
+    """False for projects from ``eco2 init``, whose Pulumi.yaml has no defaults."""
+    policy_file: str = ""
+    """The name of the project's file in policies/, if it is not the stack's name."""
+
+    def __str__(self) -> str:
+        return self.name
+
+    def program(self, root: Path) -> Path:
+        return root / self.folder / "stacks" / "__main__.py"
+
+    def config(self, root: Path) -> Json:
+        """Returns the configuration that the engine would pass. Test defaults apply only to settings in ``root``."""
+        schema = config_schema(root)
+        defaults = {key: entry["default"] for key, entry in schema.items() if "default" in entry}
+        stack_file = yaml.safe_load((root / self.folder / f"Pulumi.{self.stack}.yaml").read_text())["config"]
+        unset = UNSET | (IMAGES if stack_file.get("eco2:imageDigests") == "required" else {})
+        given = {key: value for key, value in unset.items() if key in schema} | self.settings
+        return namespaced(defaults if self.declares_settings else {}) | stack_file | namespaced(given)
+
+
+KAFKA = {"eventBus": "kafka", "kafkaConnectImage": f"registry.example/connect:1@sha256:{'1' * 64}"}
+OWN_IMAGE = {"image": "registry.example/shop:1"}
+DEV = Project("dev", "dev")
+PROD = Project("prod", "prod")
+PROJECTS = (
+    DEV,
+    PROD,
+    Project("prod with stores and Prometheus of others", "prod", settings=STORES | {"monitoringOperator": False}),
+    Project("prod with Kafka, by eco2 init", "prod", settings=KAFKA, declares_settings=False),
+    Project("prod with high availability", "prod", settings={"highAvailability": True}),
+    Project("the queues example", "dev", "examples/queues", OWN_IMAGE, declares_settings=False, policy_file="library"),
+    Project("the Celery example", "dev", "examples/celery", OWN_IMAGE, declares_settings=False, policy_file="library"),
+    Project("the Django example", "dev", "examples/django", OWN_IMAGE, declares_settings=False, policy_file="library"),
+)
+
+UPGRADE_STEPS = {
+    "dev": {"imageUrlDownloader": "worker"},
+    "prod": {"imageUrlDownloader": "worker", "apiAllowAnonymous": True, "apiAllowPlainHttp": True},
+}
+"""The settings that the changelog asks of the last release's own stacks, if prod keeps its open load balancer."""
+
+
+def namespaced(settings: Json) -> Json:
+    return {f"eco2:{key}": value for key, value in settings.items()}
+
+
+@functools.cache
+def config_schema(root: Path) -> Json:
+    return dict(yaml.load((root / "Pulumi.yaml").read_bytes(), yaml.CSafeLoader)["config"])
+
+
+@functools.cache
+def record_current(project: Project, root: Path) -> Recording:
+    """Records the program, Pulumi.yaml and stack file from ``root`` with the current components."""
+    program = project.program(root)
+    steps = UPGRADE_STEPS[project.stack] if root != ROOT and project.folder == "." else {}
+    try:
+        with contextlib.chdir(program.parent):
+            return record(
+                lambda: runpy.run_path(str(program.parent), run_name="__main__"),
+                project.config(root) | namespaced(steps),
+                project.stack,
+            )
+    finally:
+        gc.enable()
