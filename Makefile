@@ -239,7 +239,7 @@ UPGRADE :=
 DAYS := 7
 
 settings: $(VENV)/installed ## Write docs/reference/settings.md, the table of all settings, from Pulumi.yaml
-	@$(RUN)/python -m infra.config.page
+	@$(RUN)/python -m eco2.infra.config.page
 
 vectors: $(VENV)/installed ## Regenerate the vectors of the built-in model's prompts: make vectors [MODEL_WEIGHTS=dir]
 	@$(RUN)/python -m app.builtin_model.vectors

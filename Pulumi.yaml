@@ -129,7 +129,7 @@ config:
     type: string
     default: ""
     description: >-
-      SHA-256 checksum of `clusterOperatorManifest`. `eco2 setup` or `python -m infra.manifests pin --stack <stack>`
+      SHA-256 checksum of `clusterOperatorManifest`. `eco2 setup` or `python -m eco2.infra.manifests pin --stack <stack>`
       sets it.
   topologyOperatorManifest:
     type: string
@@ -141,7 +141,7 @@ config:
     type: string
     default: ""
     description: >-
-      SHA-256 checksum of `topologyOperatorManifest`. `eco2 setup` or `python -m infra.manifests pin --stack <stack>`
+      SHA-256 checksum of `topologyOperatorManifest`. `eco2 setup` or `python -m eco2.infra.manifests pin --stack <stack>`
       sets it.
   topologyWebhooks:
     type: boolean
@@ -173,7 +173,7 @@ config:
     type: string
     default: ""
     description: >-
-      SHA-256 checksum of `postgresOperatorManifest`. `eco2 setup` or `python -m infra.manifests pin --stack <stack>`
+      SHA-256 checksum of `postgresOperatorManifest`. `eco2 setup` or `python -m eco2.infra.manifests pin --stack <stack>`
       sets it once `highAvailability` is on.
   prometheusOperatorManifest:
     type: string
@@ -183,7 +183,7 @@ config:
     type: string
     default: ""
     description: >-
-      SHA-256 checksum of `prometheusOperatorManifest`. `eco2 setup` or `python -m infra.manifests pin --stack <stack>`
+      SHA-256 checksum of `prometheusOperatorManifest`. `eco2 setup` or `python -m eco2.infra.manifests pin --stack <stack>`
       sets it.
 
   # network
@@ -493,7 +493,7 @@ config:
     description: >-
       Name of an existing RabbitmqCluster to use. The stack then deploys neither brokers nor RabbitMQ operators, so the
       cluster must have both operators. Set it before the first update. The settings for the brokers' size then have no
-      effect, except `rabbitmqReplicas`, which the alerts use. `infra.restore` does not apply to an existing broker.
+      effect, except `rabbitmqReplicas`, which the alerts use. `eco2.infra.restore` does not apply to an existing broker.
   rabbitmqExistingNamespace:
     type: string
     default: ""

@@ -2,12 +2,8 @@
 
 import sys
 
-from . import _FOLDER, _ROOT, _command
-from ._cli.main import main
+from . import _command
+from ._base.paths import IS_CHECKOUT
 
 if __name__ == "__main__":
-    if _ROOT == _FOLDER:
-        sys.exit(_command.main())
-    # Python puts the current folder first, where a project's package `app` would hide the checkout's.
-    sys.path.insert(0, _ROOT)
-    sys.exit(main())
+    sys.exit(_command.run() if IS_CHECKOUT else _command.main())

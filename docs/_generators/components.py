@@ -11,9 +11,9 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
-import infra
 from docs._generators import effects
 from docs._generators.component_pages import PAGES, Page
+from infra import exports
 
 INDEX = Path(__file__).parents[1] / "reference" / "components.md"
 FOLDER = INDEX.with_suffix("")
@@ -73,7 +73,7 @@ def render_pages() -> dict[Path, str]:
 
 
 def _render_page(page: Page) -> list[str]:
-    entries = (block for name in page.names.split() for block in _reference_entry(name, getattr(infra, name)))
+    entries = (block for name in page.names.split() for block in _reference_entry(name, getattr(exports, name)))
     hint = "[Components](../components.md#arguments) explains the types and columns below."
     return [f"# {page.title} reference", f"```python\n{page.example}```", page.behaviour, hint, *entries]
 

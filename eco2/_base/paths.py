@@ -7,10 +7,14 @@ folder in which it runs.
 
 import os
 import shlex
+import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from eco2 import _FOLDER, _ROOT
+_PACKAGE = Path(__file__).resolve().parents[1]
+IS_CHECKOUT = not (_PACKAGE / "infra").is_dir()
+"""A checkout has ``app``, ``infra``, ``lab`` and ``policies`` beside the package ``eco2``. The wheel has them in it."""
+_ROOT = _PACKAGE.parent if IS_CHECKOUT else _PACKAGE
 
 RUN = Path("/run/eco2-lab")
 """A machine has one lab, because its names and address ranges are fixed."""
@@ -43,8 +47,7 @@ class Checkout:
     def locate_current(cls) -> "Checkout":
         """Return the checkout or installation that contains this package."""
         folder = os.environ.get(FOLDER)
-        package = Path(_FOLDER).resolve()
-        return cls(package if _ROOT == _FOLDER else package.parent, called_in=Path(folder) if folder else None)
+        return cls(_ROOT, called_in=Path(folder) if folder else None)
 
     @property
     def folder(self) -> Path:
@@ -127,6 +130,11 @@ class Checkout:
     def stack_file(self, stack: str) -> Path:
         """Return the path of the stack file that is merged with the lab's values."""
         return self.scratch / f"Pulumi.{stack}.yaml"
+
+
+def prefer_own_packages() -> None:
+    """Let this process import ``app``, ``infra``, ``lab`` and ``policies``, even if the user has such packages too."""
+    sys.path.insert(0, str(_ROOT))
 
 
 def is_checkout(folder: Path) -> bool:

@@ -5,8 +5,8 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from eco2._cli.pin import typed
 from eco2._cli.stack import Stack
+from infra.manifests import typed
 
 
 def write_stack_settings(

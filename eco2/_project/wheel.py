@@ -38,8 +38,6 @@ class Wheel:
         content = _list_installed_files() if is_installed(checkout) else _build_files(checkout.root)
         files = {name: data for name, data in content.items() if ".dist-info/" not in name}
         info = {Path(name).name: content[name].decode() for name in content.keys() - files.keys()}
-        # Pulumi downloads a plugin for every installed SDK, so only projects that use AWS list its SDK.
-        info["METADATA"] = re.sub(r"(?m)^Requires-Dist: pulumi-aws\b.*\n", "", info["METADATA"])
         info["METADATA"] = re.sub(r"(?m)^(Version: .*)\+.*", r"\1", info["METADATA"], count=1)
         return cls(files, {name: info[name] for name in _METADATA})
 

@@ -51,7 +51,7 @@ def list_locks() -> list[Lock]:
     return [
         # One file serves every Python. A package gets a second version only if no single one satisfies them all.
         Lock(_MAIN, "pyproject.toml", options=("--all-extras", "--universal", "--fork-strategy=fewest")),
-        Lock(_DEPLOYING, "pyproject.toml", options=(*_PLAIN, *_LIKE_MAIN)),
+        Lock(_DEPLOYING, "pyproject.toml", options=("--extra=aws", *_PLAIN, *_LIKE_MAIN)),
         # The images need none of the package's base dependencies.
         Lock(_APPLICATION, requirements=extras["app"], python=_IMAGE_PYTHON, options=_LIKE_MAIN),
         Lock("app/builtin_model/requirements.lock", requirements=extras["model"], python=_IMAGE_PYTHON),

@@ -5,8 +5,9 @@ import time
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from eco2 import RabbitMQ, Vhost
+
 from eco2._base.console import say
-from infra import RabbitMQ, Vhost
 from tests.common.recording import record
 
 

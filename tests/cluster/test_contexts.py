@@ -22,7 +22,7 @@ CONTEXT = "eco2-lab"
 RENAME = "kubectl config rename-context YOUR_CONTEXT NAME"
 PROGRAM = """
 import pulumi
-from infra import Redis
+from eco2 import Redis
 
 Redis("twin", memory=pulumi.Config().get("memory", "64Mi"))
 """

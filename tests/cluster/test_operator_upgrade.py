@@ -36,7 +36,7 @@ IMAGES = {
     "postgresOperatorImage": CLOUDNATIVE_PG_BEFORE,
     "postgresClusterImage": "postgres-cluster",
 }
-PIN = "python -m infra.manifests pin --stack dev"
+PIN = "python -m eco2.infra.manifests pin --stack dev"
 UP = "pulumi up --yes --skip-preview"
 UNPIN = (
     "pulumi config rm-all eco2:postgresOperatorManifest eco2:postgresOperatorManifestSha256 eco2:postgresOperatorImage"
@@ -56,7 +56,7 @@ def project(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Project]:
         project.shell.kubectl("cordon", CONTROL)
         project.create(PROGRAM, IMAGES)
         project.run("pulumi config set eco2:postgresOperatorManifestSha256 ''")
-        project.run(PIN, RELEASE.root)
+        project.run("python -m infra.manifests pin --stack dev", RELEASE.root)
         assert "cnpg-1.30.2.yaml" in project.run(UP, RELEASE.root)
         wait_until_replicated(project.shell, CLOUDNATIVE_PG_BEFORE)
         query(project.shell, f"CREATE TABLE orders (id integer); {INSERT}")

@@ -20,7 +20,7 @@ HEADER = """
 import os
 import pulumi
 import pulumi_kubernetes as k8s
-from infra import CeleryApp, RabbitMQ, Resources, cluster_from_config
+from eco2 import CeleryApp, RabbitMQ, Resources, cluster_from_config
 from infra.library.kubernetes.namespaces import Namespaces, NamespacesArgs
 from infra.library.kubernetes.probes import Port
 from infra.library.kubernetes.workload import Exposure, Workload, WorkloadArgs, PortProbes

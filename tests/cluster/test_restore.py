@@ -21,12 +21,12 @@ def test_deleted_brokers_are_restored_with_messages(docs_reader: DocsReader, she
     lab.broker.purge(QUEUE)
     for message in MESSAGES:
         lab.broker.publish(topology.DLX.name, QUEUE, message)
-    docs_reader("python -m infra.restore save eco2-secrets.json")
+    docs_reader("python -m eco2.infra.restore save eco2-secrets.json")
     saved = docs_reader.folder / "eco2-secrets.json"
     assert saved.stat().st_mode & 0o077 == 0, "the file with the cookie is readable by other users"
 
     shell.kubectl("delete", "rabbitmqcluster", BROKER, "--namespace=rabbitmq")
-    docs_reader("python -m infra.restore bind eco2-secrets.json")
+    docs_reader("python -m eco2.infra.restore bind eco2-secrets.json")
     docs_reader("pulumi up --refresh")
 
     with connect_broker(shell) as back:

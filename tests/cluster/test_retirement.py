@@ -29,7 +29,7 @@ def project(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Project]:
         policies = project.folder / "policies" / "dev.json"
         lab_images = {"limit-image-registries": {"own": ["localhost/eco2/*"]}}
         policies.write_text(json.dumps(json.loads(policies.read_text()) | lab_images))
-        project.run("kubectl create namespace billing && python -m infra.manifests pin --stack dev")
+        project.run("kubectl create namespace billing && python -m eco2.infra.manifests pin --stack dev")
         project.run("pulumi up --yes --skip-preview")
         yield project
 

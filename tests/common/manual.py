@@ -66,7 +66,7 @@ EXEMPT = {
     r"eco2 deploy --stack (dev|prod)$": "the tests deploy the selected stack, without --stack",
     r"kubectl (cordon --selector eks\.|drain NODE )": "there is no EKS; `make chaos` drains the lab's nodes",
     r"kubectl taint node NODE ": "the lab's volumes cannot move to another node",
-    r"python -m infra\.manifests pin ": "the tests cannot reach GitHub; test_package.py pins other manifests",
+    r"python -m eco2\.infra\.manifests pin ": "the tests cannot reach GitHub; test_package.py pins other files",
     r"cd \S+$|pip install pyjwt$": "it runs none of this project's code",
     r"uv tool install ": "its URL is the reader's own; tests install from a wheel and from a local URL",
     r"kubectl -n events ": "only a stack with Kafka has these; test_kafka.py runs them",

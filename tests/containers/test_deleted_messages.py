@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import amqp
 import pytest
+from eco2 import Queue, Vhost
 from kombu import Connection, Exchange
 from kombu import Queue as CeleryQueue
 from kombu.transport import native_delayed_delivery as delays
@@ -13,7 +14,6 @@ from kombu.transport import native_delayed_delivery as delays
 from eco2._cli.release.deleted_messages import describe_deleted_messages
 from eco2._engine.events import Events, Step
 from eco2._engine.kubectl import ClusterClient
-from infra import Queue, Vhost
 from tests.common.clients import wait_for
 from tests.containers.support.application import Application
 from tests.containers.support.vhosts import LiveVhost, open_vhost

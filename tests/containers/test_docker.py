@@ -5,9 +5,9 @@ import shutil
 from collections.abc import Callable, Iterator
 
 import pytest
+from eco2 import Cluster
 
 from eco2._base.processes import run
-from infra import Cluster
 from infra.library.rabbitmq.versions import NEWEST_IMAGE, NEWEST_SERIES
 from tests.common import manual
 from tests.common.clients import ROOT, wait_for

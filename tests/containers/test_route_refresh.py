@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 
 import pytest
+from eco2 import Queue, Vhost
 
-from infra import Queue, Vhost
 from infra.library.rabbitmq.route_refresh import build_timer_variables
 from tests.common.clients import wait_for
 from tests.containers.support.lone_broker import LoneBroker, run_lone_broker

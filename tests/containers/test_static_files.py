@@ -6,8 +6,8 @@ from contextlib import ExitStack
 
 import httpx
 import pytest
+from eco2 import SharedVolume, Web
 
-from infra import SharedVolume, Web
 from tests.common.clients import ROOT
 from tests.common.infra.celery_app import app
 from tests.common.recording import record

@@ -8,9 +8,9 @@ from contextlib import suppress
 import pytest
 from amqp import AccessRefused, Message
 from amqp.spec import Basic
+from eco2 import Exchange, Queue, RabbitMQ, Vhost
 from kombu import Connection
 
-from infra import Exchange, Queue, RabbitMQ, Vhost
 from tests.common.clients import ROOT, Json, wait_for
 from tests.containers.support.application import Application
 from tests.containers.support.vhosts import LiveVhost, open_vhost, take

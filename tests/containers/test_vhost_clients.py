@@ -14,9 +14,9 @@ from typing import NamedTuple
 
 import httpx
 import pytest
+from eco2 import Exchange, Queue, Vhost
 from prometheus_client.parser import text_string_to_metric_families
 
-from infra import Exchange, Queue, Vhost
 from tests.common.clients import ROOT, wait_for
 from tests.containers.support.lone_broker import LoneBroker, run_lone_broker
 from tests.containers.support.vhosts import LiveVhost, open_vhost, take

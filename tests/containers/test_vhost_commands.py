@@ -10,6 +10,7 @@ from struct import pack
 
 import amqp
 import pytest
+from eco2 import Binding, Exchange, Queue, Vhost
 
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
@@ -24,7 +25,6 @@ from eco2._cli.doctor.policies import check_policies
 from eco2._cli.findings import Severity
 from eco2._cli.main import parser
 from eco2._engine.kubectl import ClusterClient
-from infra import Binding, Exchange, Queue, Vhost
 from tests.common.clients import ROOT, wait_for
 from tests.containers.support.alarms import disk_alarm
 from tests.containers.support.application import Application

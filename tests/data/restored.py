@@ -1,6 +1,7 @@
 """A stack with only a database, which is restored from the backups named in Eco²'s settings."""
 
-from infra import PostgreSQL, Resources, cluster_from_config
+from eco2 import PostgreSQL, Resources, cluster_from_config
+
 from infra.config import settings
 
 config = settings.load()

@@ -12,12 +12,12 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
+import eco2
 import pulumi
 from pulumi.runtime import resource
 from pulumi.runtime.proto import source_pb2
 from pulumi.runtime.settings import set_root_resource
 
-import infra as eco2
 from infra.config import settings
 from infra.services import stack
 from infra.services.aws.cloud import cloud

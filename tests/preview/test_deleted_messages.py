@@ -12,7 +12,7 @@ from eco2._engine.kubectl import Forbidden
 from tests.preview.offline_stack import UP, offline_stack
 
 PROGRAM = """
-from infra import Cluster, Queue, RabbitMQ, Vhost
+from eco2 import Cluster, Queue, RabbitMQ, Vhost
 broker = RabbitMQ.existing("mq", namespace="mq", cluster=Cluster(protect_data={protects}))
 Vhost("shop", broker=broker, queues=[Queue(name="{name}", retry_after="1m"), Queue(name="mails")])
 """

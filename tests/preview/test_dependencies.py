@@ -20,7 +20,7 @@ LOWEST = [requirement.replace(">=", "==") for requirement in RANGES]
 NEWEST = ["pulumi-aws>=7", "protobuf>=6"]
 WITH_SECRETS = """
 import asyncio, json, pulumi, pulumi_kubernetes as k8s
-from infra import Bucket, Backups, PostgreSQL
+from eco2 import Bucket, Backups, PostgreSQL
 from infra.library import _versions
 from infra.library.kubernetes.live import LiveCluster
 
@@ -36,7 +36,7 @@ PostgreSQL("db", install_operator=False, backups=backups, storage={storage!r}, o
 """
 WITH_EXISTING_BROKER = """
 import asyncio, pulumi, pulumi_kubernetes as k8s
-from infra import RabbitMQ
+from eco2 import RabbitMQ
 
 late = pulumi.Output.from_input(asyncio.sleep(2, {"slow": "yes"}))
 chart = k8s.core.v1.ConfigMap("chart", data=late)

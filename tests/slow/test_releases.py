@@ -93,7 +93,7 @@ def is_below(name: str, other: str) -> bool:
 def breakages(root: Path) -> list[str]:
     """Returns the changes in ``root`` to what ``eco2`` exports, and to what the last release's programs use."""
     released = modules(LAST_RELEASE.root)
-    exported = {member.final_target.path for member in released["infra._public"].members.values() if member.is_alias}
+    exported = {member.final_target.path for member in released["infra.exports"].members.values() if member.is_alias}
     promised = exported | used_by_programs(LAST_RELEASE.root)
     return sorted(
         f"{breakage.obj.path}: {breakage.kind.value} {breakage.old_value or breakage.new_value}"

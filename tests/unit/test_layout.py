@@ -45,11 +45,10 @@ def test_app_packages_import_no_private_module_of_another_package() -> None:
 
 
 def test_modules_have_no_import_cycle() -> None:
-    """Imports within functions count too. Only the import hook may import the package that loads it."""
+    """Imports within functions count too."""
     graph = grimp.build_graph(
         "app", "eco2", "infra", "lab", "policies", exclude_type_checking_imports=True, cache_dir=None
     )
-    graph.remove_import(importer="eco2._top_level", imported="eco2")
     imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
     assert set(TopologicalSorter(imports).static_order()) == graph.modules
 

@@ -8,9 +8,10 @@ from datetime import UTC, datetime
 from functools import cached_property
 from typing import Any
 
+from app.deadletters import printing
+from app.deadletters import selection as selecting
 from eco2._base.console import replace_control_characters
 from eco2._cli.dead_letters.properties import Properties
-from eco2._cli.dead_letters.shared import printing, selecting
 from infra.library.rabbitmq.queue_defaults import retry_queue
 
 _ROW = "{:<16}  {:<36}  {:<14}  {:<20}  {}"

@@ -4,9 +4,9 @@ from argparse import Namespace
 from collections.abc import Collection
 from typing import Any
 
+from app.deadletters import selection as selecting
 from eco2._base.console import say_to_stderr
 from eco2._base.errors import CliError
-from eco2._cli.dead_letters.shared import selecting
 
 CHANGING_ACTIONS = ("retry", "discard")
 FILTERS = ("queue", "task_id", "reason", "task", "error", "newer_than", "message_id", "routing_key")

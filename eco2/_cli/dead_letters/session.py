@@ -13,10 +13,10 @@ from typing import Any
 import amqp
 from amqp.method_framing import frame_handler
 
+from app.deadletters import reading
 from eco2._base.errors import CliError
 from eco2._cli.dead_letters.letter import Letter
 from eco2._cli.dead_letters.properties import Properties
-from eco2._cli.dead_letters.shared import reading
 from infra.library.rabbitmq.dead_letters import dead_letter_queue
 
 _SECONDS = 60

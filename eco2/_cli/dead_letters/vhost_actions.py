@@ -8,6 +8,7 @@ from datetime import UTC, datetime, timedelta
 from itertools import islice
 from operator import attrgetter, itemgetter
 
+from app.deadletters import selection as selecting
 from eco2._base.console import say, say_to_stderr
 from eco2._base.errors import CliError
 from eco2._cli.broker_pod import BrokerPod, find_ready_pod, list_settings
@@ -15,7 +16,6 @@ from eco2._cli.dead_letters.capacity import COLUMNS, Capacity, find_capacity
 from eco2._cli.dead_letters.letter import HEADING, Letter
 from eco2._cli.dead_letters.options import CHANGING_ACTIONS, VHOST_OPTIONS, parse_selection, select_options
 from eco2._cli.dead_letters.session import Session
-from eco2._cli.dead_letters.shared import selecting
 from eco2._cli.dead_letters.vhosts import DeployedVhost
 from eco2._engine.kubectl import ClusterClient, Object
 from infra.library.rabbitmq.dead_letters import dead_letter_queue

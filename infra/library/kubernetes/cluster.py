@@ -128,9 +128,9 @@ class Cluster(Storage):
     that its description names. It refuses the settings that only Eco²'s own stack reads, such as
     ``eco2:rabbitmqReplicas``.
 
-    ``eco2 setup`` writes the checksums and the cluster's properties into the stack's file. ``python -m infra.manifests
-    pin --stack dev`` writes only the checksums, and needs no cluster. It pins CloudNativePG's manifest only if the file
-    has the key ``eco2:postgresOperatorManifestSha256``, which may be empty.
+    ``eco2 setup`` writes the checksums and the cluster's properties into the stack's file. ``python -m
+    eco2.infra.manifests pin --stack dev`` writes only the checksums, and needs no cluster. It pins CloudNativePG's
+    manifest only if the file has the key ``eco2:postgresOperatorManifestSha256``, which may be empty.
     """
 
     images: Images = field(default_factory=Images)

@@ -19,8 +19,7 @@ DOWNLOAD_TIMEOUT_SECONDS = 30
 CACHE = Path.home() / ".cache" / "eco2" / "manifests"
 PROJECT_ROOT = Path(__file__).resolve().parents[3]
 
-_PIN = f"python -m {__name__.partition('.library.')[0]}.manifests pin --stack <stack>"
-"""The command that pins manifests. When installed, the package is ``eco2.infra``, and ``infra`` may be the user's."""
+_PIN = "python -m eco2.infra.manifests pin --stack <stack>"
 
 KubernetesObject = dict[str, Any]
 

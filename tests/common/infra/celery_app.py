@@ -3,7 +3,8 @@
 import base64
 from typing import Any
 
-from infra import CeleryApp, RabbitMQ
+from eco2 import CeleryApp, RabbitMQ
+
 from tests.common.recording import RecordedResource
 
 IMAGE = "registry.example/shop:1.4"

@@ -4,9 +4,9 @@ import functools
 import json
 from typing import Any
 
+import eco2
 import pulumi
 
-import infra as eco2
 from infra.library.kubernetes.cluster import Cluster
 from infra.library.kubernetes.flows import pods_of
 from infra.library.monitoring.brokers import watch_brokers

@@ -3,7 +3,8 @@
 from collections.abc import Callable
 from typing import Any
 
-import infra as eco2
+import eco2
+
 from infra.library.kubernetes.flows import Flow, Namespace
 from tests.common.stacks import PINNED, UNSET
 

@@ -2,7 +2,8 @@
 
 from functools import cache
 
-from infra import Cluster, RabbitMQ
+from eco2 import Cluster, RabbitMQ
+
 from infra.library.kubernetes.cluster import Images
 from infra.library.kubernetes.flows import Flow, Namespace, pods_of
 from infra.library.rabbitmq.definitions import Binding, Definitions, Exchange, Queue, Rights

@@ -2,7 +2,8 @@
 
 from dataclasses import replace
 
-from infra import Exchange, Queue, RabbitMQ, Vhost
+from eco2 import Exchange, Queue, RabbitMQ, Vhost
+
 from tests.common.recording import Recording
 from tests.common.stacks import PINNED
 

@@ -3,13 +3,14 @@
 import functools
 from typing import Any
 
-from infra import (
+from eco2 import (
     Beat,
     Flower,
     PostgreSQL,
     Redis,
     Web,
 )
+
 from tests.common.infra.celery_app import NAME, app
 from tests.common.recording import RecordedResource, Recording, record
 

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import httpx
+from eco2 import Cluster
 
 from eco2._base.paths import Checkout
 from eco2._base.processes import run
@@ -17,7 +18,6 @@ from eco2._cli.containers.compose import Compose
 from eco2._cli.containers.engine import find_engine
 from eco2._cli.containers.podman import PodmanCompose
 from eco2._cli.containers.variables import STAND_IN
-from infra import Cluster
 from lab.clients.apis import open_management_client
 from tests.common.clients import ROOT, wait_for
 from tests.containers.support.application import free_ports, instance_name

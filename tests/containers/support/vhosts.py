@@ -7,9 +7,9 @@ from dataclasses import dataclass, field, replace
 from urllib.parse import quote
 
 import httpx
+from eco2 import Cluster, RabbitMQ
 
 from eco2._routing.versions import parse_version
-from infra import Cluster, RabbitMQ
 from tests.common.clients import Broker, Json, wait_for
 from tests.common.recording import Recording, record
 

@@ -2,8 +2,7 @@
 
 import pulumi
 import pulumi_kubernetes as k8s
-
-from infra import Redis
+from eco2 import Redis
 
 tenant = k8s.core.v1.ConfigMap("tenant", data={"namespace": "sessions", "storage": "4Gi"}).data
 overseas = k8s.Provider("overseas", kubeconfig="", render_yaml_to_directory="overseas")

@@ -2,8 +2,8 @@
 
 import pulumi
 import pulumi_kubernetes as k8s
+from eco2 import CeleryApp, RabbitMQ, RedisResults
 
-from infra import CeleryApp, RabbitMQ, RedisResults
 from tests.common.stacks import PINNED
 
 same_cluster = pulumi.Config("kubernetes").require("renderYamlToDirectory")

@@ -1,9 +1,8 @@
 """Protects an app with a publisher, and lets the user's own resource depend on them."""
 
 import pulumi
+from eco2 import CeleryApp, RabbitMQ, Worker
 from pulumi_kubernetes.core.v1 import ConfigMap
-
-from infra import CeleryApp, RabbitMQ, Worker
 
 app = CeleryApp(
     "ledger",

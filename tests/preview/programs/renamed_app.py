@@ -3,8 +3,7 @@
 import os
 
 import pulumi
-
-from infra import Beat, CeleryApp, RabbitMQ
+from eco2 import Beat, CeleryApp, RabbitMQ
 
 suffix = os.environ["SUFFIX"]
 team = pulumi.ComponentResource("acme:index:Team", "billing")

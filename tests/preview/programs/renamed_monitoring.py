@@ -4,8 +4,8 @@ import os
 from dataclasses import replace
 
 import pulumi
+from eco2 import Monitoring
 
-from infra import Monitoring
 from tests.common.stacks import PINNED, UNSET
 
 suffix = os.environ["SUFFIX"]

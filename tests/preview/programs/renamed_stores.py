@@ -3,8 +3,7 @@
 import os
 
 import pulumi
-
-from infra import PostgreSQL, Redis
+from eco2 import PostgreSQL, Redis
 
 suffix = os.environ["SUFFIX"]
 password = pulumi.Output.secret("not-a-real-password")

@@ -1,6 +1,6 @@
 """Serves a Django app under a hostname, with a database, uploads and a generated key."""
 
-from infra import CeleryApp, Flower, HTTPRoute, Ingress, PostgreSQL, RabbitMQ, SharedVolume, Web
+from eco2 import CeleryApp, Flower, HTTPRoute, Ingress, PostgreSQL, RabbitMQ, SharedVolume, Web
 
 # A route that a release without this argument has deployed needs the changelog's upgrade step.
 decision = {"https_only": True} if hasattr(Ingress, "https_only") else {}

@@ -7,7 +7,6 @@ import pytest
 import yaml
 
 from eco2._cli import manifests as checks
-from eco2._cli.pin import pin
 from eco2._cli.preflight.operators import DEFINITIONS
 from eco2._cli.setup.command import apply_fixes
 from eco2._cli.setup.plan import SetupPlan
@@ -19,6 +18,7 @@ from infra.library.kubernetes import manifests
 from infra.library.kubernetes.default_manifests import DEFAULT_MANIFESTS, list_former_urls
 from infra.library.kubernetes.manifests import Manifest, ManifestError, digest
 from infra.library.kubernetes.shared import SHARED
+from infra.manifests import pin
 from tests.common.cli import clusters
 from tests.common.clients import ROOT
 from tests.common.releases import RELEASES, Release

@@ -8,9 +8,9 @@ import runpy
 
 import pytest
 
-import infra
 from docs._generators import components, topology
 from docs._generators.component_pages import PAGES
+from infra import exports
 from tests.common.clients import ROOT
 from tests.common.recording import record
 from tests.common.stacks import read_config, stack_config
@@ -27,7 +27,7 @@ def test_diagram_of_scan_queues_is_up_to_date() -> None:
 
 
 def test_each_public_name_is_on_exactly_one_page() -> None:
-    assert sorted(name for page in PAGES for name in page.names.split()) == sorted(infra.__all__)
+    assert sorted(name for page in PAGES for name in page.names.split()) == sorted(exports.__all__)
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.title)
@@ -61,7 +61,7 @@ class Size:
 
 @pytest.mark.parametrize("incomplete", [resize, Size])
 def test_argument_without_a_description_is_an_error(incomplete, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(infra, "Resources", incomplete)
+    monkeypatch.setattr(exports, "Resources", incomplete)
     monkeypatch.setattr(components, "PAGES", [dataclasses.replace(PAGES[0], names="Resources")])
     monkeypatch.setattr(components, "_infra_base_classes", lambda cls: [cls])
     with pytest.raises(ValueError, match=r"Resources does not describe height\."):

@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from eco2 import RabbitMQ, Vhost
 
-from infra import RabbitMQ, Vhost
 from infra.library.engine.checks import SettingsError
 from policies.resources import Resource, Stack
 from policies.topology.vhosts import read_topologies

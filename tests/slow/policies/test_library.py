@@ -8,8 +8,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 import pytest
-
-from infra import (
+from eco2 import (
     AlertReceivers,
     Backups,
     Beat,
@@ -31,6 +30,7 @@ from infra import (
     Worker,
     cluster_from_config,
 )
+
 from policies.resources import Resource, Stack
 from policies.rules.queues import DEAD
 from tests.certificates import Authority

@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 import pytest
+from eco2 import Monitoring, PostgreSQL, RabbitMQ, Redis
 
-from infra import Monitoring, PostgreSQL, RabbitMQ, Redis
 from tests.common.infra.services import assert_priority_class, priority_classes
 from tests.common.recording import Recording, record
 from tests.common.stacks import PINNED, UNSET

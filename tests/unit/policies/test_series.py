@@ -6,10 +6,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from eco2 import Exchange, Queue, RabbitMQ, Vhost
 from pulumi.runtime import rpc
 
 from eco2._routing.series import NEWEST
-from infra import Exchange, Queue, RabbitMQ, Vhost
 from infra.library.rabbitmq.versions import NEWEST_IMAGE
 from policies.resources import Resource
 from policies.topology.vhosts import read_series

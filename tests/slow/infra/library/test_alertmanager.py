@@ -9,8 +9,8 @@ from typing import Any
 import pulumi
 import pytest
 import yaml
+from eco2 import AlertReceivers, Monitoring
 
-from infra import AlertReceivers, Monitoring
 from infra.config import settings
 from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.flows import INTERNET

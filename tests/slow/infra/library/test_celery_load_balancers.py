@@ -4,8 +4,8 @@ from typing import Any
 
 import pulumi
 import pytest
+from eco2 import Flower, HTTPRoute, Ingress, Web
 
-from infra import Flower, HTTPRoute, Ingress, Web
 from tests.common.infra.celery_app import app
 from tests.common.recording import Recording, record
 

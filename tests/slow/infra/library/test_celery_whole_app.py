@@ -8,9 +8,7 @@ from typing import Any
 from urllib.parse import unquote, urlsplit
 
 import pytest
-from pulumi_kubernetes.core import v1 as core
-
-from infra import (
+from eco2 import (
     Beat,
     Flower,
     HTTPRoute,
@@ -24,6 +22,8 @@ from infra import (
     Web,
     Worker,
 )
+from pulumi_kubernetes.core import v1 as core
+
 from infra.library.celery.hook import IMPORT_FOLDERS
 from infra.library.engine.checks import SettingsError
 from tests.common.infra.celery_app import app, existing_broker, secret_values

@@ -6,11 +6,11 @@ import inspect
 from collections.abc import Callable, Iterator
 from typing import Any
 
+import eco2
 import pulumi
 import pytest
 from pulumi import Output
 
-import infra as eco2
 from infra.library.engine.checks import SettingsError
 from tests.certificates import Authority
 from tests.common.infra.input_examples import EXAMPLES, MARK, plain_app

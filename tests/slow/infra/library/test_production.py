@@ -2,8 +2,8 @@
 
 import pulumi
 import pytest
+from eco2 import AlertReceivers, Backups, Bucket, Monitoring, PostgreSQL, RabbitMQ
 
-from infra import AlertReceivers, Backups, Bucket, Monitoring, PostgreSQL, RabbitMQ
 from tests.common.recording import record
 from tests.common.stacks import UNSET
 

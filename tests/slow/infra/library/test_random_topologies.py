@@ -6,13 +6,13 @@ from random import Random
 
 import pulumi
 import pytest
+from eco2 import Binding, Exchange, Policy, Queue, RabbitMQ, Vhost
 
 from eco2._routing import objects
 from eco2._routing.acceptance import identify
 from eco2._routing.findings import list_problems
 from eco2._routing.settings import CLASSIC, QUORUM
 from eco2._routing.vhost import VhostModel
-from infra import Binding, Exchange, Policy, Queue, RabbitMQ, Vhost
 from infra.library.engine.checks import SettingsError
 from tests.common.recording import record
 from tests.containers.support.fixes import follow_fixes

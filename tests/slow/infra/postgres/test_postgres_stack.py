@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 import yaml
 
-from eco2._cli.pin import pin
 from infra.config import settings
 from infra.library.engine.checks import SettingsError
+from infra.manifests import pin
 from infra.services.postgres import guards
 from tests.common.infra import variants
 from tests.common.policies.pack import as_stack, violations_by_rule

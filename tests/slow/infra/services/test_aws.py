@@ -17,7 +17,7 @@ def managed_stores() -> Recording:
 
 
 def test_aws_sdk_is_imported_lazily() -> None:
-    program = "import sys, infra.aws, infra.settings; sys.exit('pulumi_aws' in sys.modules)"
+    program = "import sys, infra.services.aws.cloud; sys.exit('pulumi_aws' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", program], cwd=ROOT, check=False).returncode == 0
 
 

@@ -6,8 +6,8 @@ from inspect import signature
 from typing import Any
 
 import pytest
+from eco2 import Cluster, Images, Operators, PostgreSQL, RabbitMQ, Redis, cluster_from_config
 
-from infra import Cluster, Images, Operators, PostgreSQL, RabbitMQ, Redis, cluster_from_config
 from infra.config.keys import defaults
 from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.flows import DNS, Addresses, DnsServers, Pods

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 import yaml
+from eco2 import cluster_from_config
 
-from infra import cluster_from_config
 from infra.library.engine.checks import SettingsError
 from tests.common.recording import record
 

@@ -6,9 +6,9 @@ from unittest.mock import AsyncMock
 
 import pulumi
 import pytest
+from eco2 import RabbitMQ
 from google.protobuf.struct_pb2 import Struct
 
-from infra import RabbitMQ
 from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.api import ClusterReadError
 from infra.library.kubernetes.live import LiveCluster

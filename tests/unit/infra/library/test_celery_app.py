@@ -13,11 +13,11 @@ from urllib.parse import urlsplit
 
 import pulumi
 import pytest
+from eco2 import Beat, Egress, Pod, RabbitMQ, RedisResults, ResultsFromSecret, Scale, Worker
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from pulumi_kubernetes.core import v1 as core
 
-from infra import Beat, Egress, Pod, RabbitMQ, RedisResults, ResultsFromSecret, Scale, Worker
 from infra.library.celery import processes, vhost
 from infra.library.engine.checks import SettingsError
 from tests.certificates import Authority

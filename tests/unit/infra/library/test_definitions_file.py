@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pulumi
 import pytest
+from eco2 import Cluster, RabbitMQ, Vhost
 
 from eco2._routing.files import LARGEST_MIB
-from infra import Cluster, RabbitMQ, Vhost
 from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.definitions_file import read_definitions
 from tests.common.infra.definitions_file import SAMPLE, TEXT, file, read

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from eco2._cli.pin import PINNED_KEYS, main, pin, with_value
 from infra.library.kubernetes import manifests
 from infra.library.kubernetes.manifests import Manifest, ManifestError
+from infra.manifests import PINNED_KEYS, main, pin, with_value
 
 BODY = b"kind: A\n---\n\n---\nkind: B\n"
 SHA256 = hashlib.sha256(BODY).hexdigest()
@@ -40,7 +40,7 @@ def test_changed_manifest_is_refused_with_both_checksums(file: Path) -> None:
 
 
 def test_unpinned_manifest_error_shows_pin_command(file: Path) -> None:
-    with pytest.raises(ManifestError, match=r"python -m infra.manifests pin --stack"):
+    with pytest.raises(ManifestError, match=r"python -m eco2.infra.manifests pin --stack"):
         manifest(str(file), "").objects()
 
 

@@ -5,8 +5,8 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from eco2 import Monitoring, RabbitMQ, Resources
 
-from infra import Monitoring, RabbitMQ, Resources
 from infra.library.engine.checks import SettingsError
 from tests.common.recording import Recording, record
 from tests.common.stacks import PINNED, UNSET

@@ -5,8 +5,8 @@ from base64 import b64decode
 
 import pulumi
 import pytest
+from eco2 import Binding, Exchange, Queue, RabbitMQ, Vhost
 
-from infra import Binding, Exchange, Queue, RabbitMQ, Vhost
 from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.definitions import Rights
 from infra.library.rabbitmq.operators import ClusterReference

@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from eco2 import Cluster, Operators, RabbitMQ, Resources
 
-from infra import Cluster, Operators, RabbitMQ, Resources
 from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.manifests import ManifestError
 from tests.certificates import Authority

@@ -3,8 +3,8 @@
 from random import Random
 
 import pytest
+from eco2 import RabbitMQ
 
-from infra import RabbitMQ
 from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.config_file import format_config
 from tests.common.recording import record

@@ -5,9 +5,9 @@ from dataclasses import replace
 
 import pulumi
 import pytest
+from eco2 import Exchange, Queue, RabbitMQ, Vhost
 from pulumi.output import UNKNOWN
 
-from infra import Exchange, Queue, RabbitMQ, Vhost
 from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.changes import Change
 from infra.library.rabbitmq.definitions import Definitions

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pulumi
 import pytest
+from eco2 import Cluster, RabbitMQ, Resources
 
-from infra import Cluster, RabbitMQ, Resources
 from infra.config.settings import load
 from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.cluster import Images

@@ -2,12 +2,12 @@
 
 from typing import Any
 
+import eco2
 import pulumi
 import pulumi_kubernetes as k8s
 import pytest
 from pulumi import ResourceOptions
 
-import infra as eco2
 from infra.library.engine.checks import SettingsError
 from tests.common.infra.input_examples import plain_app
 from tests.common.recording import record

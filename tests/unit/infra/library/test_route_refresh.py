@@ -1,6 +1,7 @@
 """Tests which brokers get the timer that refreshes dead-letter routes. Container and cluster tests run it."""
 
-from infra import Cluster, RabbitMQ
+from eco2 import Cluster, RabbitMQ
+
 from infra.library.rabbitmq.route_refresh import TESTED_SERIES, build_timer_variables
 from lab.builder.images import BROKER_BY_SERIES
 from tests.common.recording import Recording, record

@@ -7,12 +7,12 @@ from itertools import permutations
 
 import pulumi
 import pytest
+from eco2 import Binding, Exchange, Policy, Queue, RabbitMQ, Vhost
 from pulumi.output import UNKNOWN
 from pulumi.runtime.sync_await import _sync_await
 from pulumi_kubernetes import Provider
 from pulumi_kubernetes.apiextensions import CustomResource
 
-from infra import Binding, Exchange, Policy, Queue, RabbitMQ, Vhost
 from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.topology import Topology, TopologyArgs

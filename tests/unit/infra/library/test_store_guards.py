@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 import pytest
+from eco2 import PostgreSQL, Redis
 
-from infra import PostgreSQL, Redis
 from infra.library.engine.checks import SettingsError
 from tests.common.infra.rabbitmq import preview
 from tests.common.stacks import PINNED

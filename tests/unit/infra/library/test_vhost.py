@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import pulumi
 import pytest
+from eco2 import Binding, Cluster, Exchange, Policy, Queue, RabbitMQ, Vhost
 
 from app import topology as app_topology
-from infra import Binding, Cluster, Exchange, Policy, Queue, RabbitMQ, Vhost
 from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.model import draw_topology

@@ -7,8 +7,8 @@ from unittest.mock import AsyncMock
 import grpc
 import pulumi
 import pytest
+from eco2 import Binding, Cluster, Exchange, Queue, RabbitMQ
 
-from infra import Binding, Cluster, Exchange, Queue, RabbitMQ
 from infra.library.engine.checks import SettingsError
 from infra.library.kubernetes.api import ClusterReadError
 from infra.library.kubernetes.broker_refusals import explain_refusal

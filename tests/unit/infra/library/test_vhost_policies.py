@@ -3,8 +3,8 @@
 import re
 
 import pytest
+from eco2 import Binding, Cluster, Exchange, Policy, Queue, RabbitMQ
 
-from infra import Binding, Cluster, Exchange, Policy, Queue, RabbitMQ
 from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.queue_defaults import expand_queues

@@ -5,9 +5,9 @@ from functools import cache
 from unittest.mock import AsyncMock
 
 import pytest
+from eco2 import Cluster, Exchange, Operators, Queue, RabbitMQ, Vhost
 from pulumi_kubernetes.apiextensions import CustomResource
 
-from infra import Cluster, Exchange, Operators, Queue, RabbitMQ, Vhost
 from infra.library.engine.checks import SettingsError
 from infra.library.rabbitmq.deployed import DeployedTopology
 from infra.library.rabbitmq.identity import EXISTING_EXCHANGES, Identity, identify, list_needed, name_on_broker

@@ -16,7 +16,7 @@ def import_from_base() -> None:
         # setuptools installs some editable packages through an import hook.
         if name.startswith("__editable__") and (folders := getattr(module, "MAPPING", None)):
             folders.update({package: _relocate(folder) for package, folder in folders.items()})
-        # A .pth file may already have imported a package, as eco2.pth does after `make install`.
+        # A .pth file may already have imported a package.
         search_path = inspect.getattr_static(module, "__path__", None)
         if isinstance(search_path, list) and name != __package__:
             search_path[:] = map(_relocate, search_path)

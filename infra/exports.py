@@ -1,4 +1,4 @@
-"""The names that ``infra`` exports. They are loaded on first use."""
+"""The names that users import from ``eco2``."""
 
 from .config.cluster import cluster_from_config
 from .library.celery.app import CeleryApp, Publisher

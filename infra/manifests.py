@@ -1,6 +1,6 @@
 """Pins the operators' manifests.
 
-    python -m infra.manifests pin --stack dev
+    python -m eco2.infra.manifests pin --stack dev
 
 The command downloads the manifests, prints their checksums, and writes the checksums into the stack's file. Review
 the manifests before you commit the change. The checksum of an earlier default release stays until you remove it.
@@ -11,25 +11,13 @@ import codecs
 import re
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import yaml
 
 from eco2._project.stack_file import CLUSTER, PROMETHEUS, TOPOLOGY, find_stack_file, manifests_to_pin
 
-# Users import this module by its former name, and may have their own package named `infra`.
-if TYPE_CHECKING:
-    from infra.config.keys import defaults
-    from infra.library.kubernetes.manifests import PROJECT_ROOT, Manifest, ManifestError, digest, find_project_root
-else:
-    from eco2.infra.config.keys import defaults
-    from eco2.infra.library.kubernetes.manifests import (
-        PROJECT_ROOT,
-        Manifest,
-        ManifestError,
-        digest,
-        find_project_root,
-    )
+from .config.keys import defaults
+from .library.kubernetes.manifests import PROJECT_ROOT, Manifest, ManifestError, digest, find_project_root
 
 PINNED_KEYS = (CLUSTER, TOPOLOGY, PROMETHEUS)
 
@@ -81,7 +69,7 @@ def with_value(stack_file: str, key: str, value: str) -> str:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="python -m infra.manifests", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m eco2.infra.manifests", description=__doc__)
     commands = parser.add_subparsers(required=True, metavar="pin")
     command = commands.add_parser("pin", help="write the checksums of the operators' manifests into the stack's file")
     command.add_argument("--stack", required=True)

@@ -1,7 +1,7 @@
 """Reattaches retained volumes to recreated brokers and databases, and restores the brokers' Secrets.
 
-    python -m infra.restore save FILE     run this in advance; FILE contains secrets
-    python -m infra.restore bind FILE     run this after the loss, while the namespaces exist and are empty
+    python -m eco2.infra.restore save FILE     run this in advance; FILE contains secrets
+    python -m eco2.infra.restore bind FILE     run this after the loss, while the namespaces exist and are empty
     pulumi up --refresh
 
 You need kubectl and cluster-admin permissions. Volumes outlive their claims if the StorageClass has the reclaim policy
@@ -17,21 +17,16 @@ import os
 import sys
 from collections.abc import Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import Any
 
-from eco2._base.console import say as say
-from eco2._engine.kubectl import ClusterClient, ClusterError
-from eco2._engine.kubectl import Object as Object
+from eco2._base.console import say
+from eco2._base.subprocesses import ProgramError, call_program
 
-# Users import this module by its former name, and may have their own package named `infra`.
-if TYPE_CHECKING:
-    from infra.services.broker import CLUSTER
-    from infra.services.namespaces import POSTGRES, RABBITMQ, REDIS
-    from infra.services.postgres.move import CLUSTER as POSTGRES_CLUSTER
-else:
-    from eco2.infra.services.broker import CLUSTER
-    from eco2.infra.services.namespaces import POSTGRES, RABBITMQ, REDIS
-    from eco2.infra.services.postgres.move import CLUSTER as POSTGRES_CLUSTER
+from .services.broker import CLUSTER
+from .services.namespaces import POSTGRES, RABBITMQ, REDIS
+from .services.postgres.move import CLUSTER as POSTGRES_CLUSTER
+
+Object = dict[str, Any]
 
 SECRETS = (f"{CLUSTER}-erlang-cookie", f"{CLUSTER}-default-user")
 """The cluster operator creates these Secrets only if they do not exist."""
@@ -141,14 +136,14 @@ def create(manifest: Object) -> None:
 
 def kubectl(*arguments: str, stdin: str | None = None) -> str:
     try:
-        return ClusterClient().run(*arguments, stdin=stdin or "", seconds=GONE_SECONDS + 60)
-    except ClusterError as error:
+        return call_program("kubectl", *arguments, stdin=stdin or "", seconds=GONE_SECONDS + 60)
+    except ProgramError as error:
         raise RestoreError(f"{' '.join(arguments[:2])}: {error}") from None
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(
-        prog="python -m infra.restore", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+        prog="python -m eco2.infra.restore", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("command", choices=("save", "bind"))
     parser.add_argument("file", type=Path)
