@@ -16,7 +16,6 @@ CODE_BLOCK = re.compile(r"(?ms)^ *(`{3,})[^`\n]*\n.*?^ *\1$")
 CODE_SPAN = re.compile(r"(`+)[^`]+\1")
 LINK = re.compile(r"""(?m)(?:\]\(<?|^ *\[[^]^]+\]: +<?|<(?:a|img)\b[^>]*\b(?:href|src)=")([^\s)">]+)""")
 ADDRESS = re.compile(r"(?<![\w/])docs/[\w/-]+\.md(?:#[\w-]+)?")
-MOVED = "the page has moved; use its new address"
 
 
 @cache
@@ -29,10 +28,6 @@ def anchors(page: Path) -> set[str]:
     return {*slugs, *repeated, *re.findall(r'<a (?:id|name)="([^"]+)"', text)}
 
 
-def has_moved(page: Path) -> bool:
-    return page.parent == DOCS and page.suffix == ".md" and "This page has moved to" in page.read_text()
-
-
 def problem(link: str, page: Path) -> str:
     """Returns what is wrong with a link on a page, or an empty string. Links to other sites are not checked."""
     address = urlsplit(link)
@@ -41,8 +36,6 @@ def problem(link: str, page: Path) -> str:
     target = (page.parent / unquote(address.path)).resolve() if address.path else page
     if not target.exists():
         return "no such file"
-    if has_moved(target):
-        return MOVED
     if address.fragment and target.suffix == ".md" and unquote(address.fragment) not in anchors(target):
         return "no such heading"
     return ""
@@ -63,18 +56,17 @@ def test_markdown_links_and_anchors_resolve() -> None:
 
 
 def test_pages_referenced_in_source_exist() -> None:
-    """A moved page is allowed, because changing a comment in a mounted script would restart its pods."""
     broken = [
         f"{file.relative_to(ROOT)}: {address}: {found}"
         for file in source_files("*", "!tests/unit/**")
         for address in ADDRESS.findall(file.read_text(errors="replace"))
-        if (found := problem(address, ROOT / "README.md")) not in ("", MOVED)
+        if (found := problem(address, ROOT / "README.md"))
     ]
     assert not broken, "\n".join(broken)
 
 
 def test_navigation_and_the_index_list_every_page() -> None:
-    pages = {page.relative_to(DOCS).as_posix() for page in source_files("docs/**/*.md") if not has_moved(page)} - {
+    pages = {page.relative_to(DOCS).as_posix() for page in source_files("docs/**/*.md")} - {
         "README.md"
     }
     _home, *sections = tomllib.loads((ROOT / "zensical.toml").read_text())["project"]["nav"]

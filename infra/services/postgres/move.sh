@@ -51,7 +51,7 @@ case "$1 $is_open" in
     copy=$(tables "$REPLICATED")
     if [ "$original" != "$copy" ]; then
         printf 'The single server has:\n%s\nThe copy has:\n%s\n' "$original" "$copy" >&2
-        echo "The copy differs from the single server, whose data are whole and read-only. Take the way back of docs/postgres.md, then move again." >&2
+        echo "The copy differs from the single server, which is read-only and still has all data. Follow docs/how-to/high-availability.md#return-to-single-pods, then move again." >&2
         exit 1
     fi
     single 'ALTER DATABASE :"name" ALLOW_CONNECTIONS false;'

@@ -65,7 +65,7 @@ claim_volume() {
         store $CONFIG </dev/null
         if [ -L $SINGLE_AOF ]; then rm $SINGLE_AOF; else mv -T $SINGLE_AOF $AOF; fi
     fi
-    echo "This volume belongs to a replicated Redis. See docs/redis.md." | store $SINGLE_AOF
+    echo "This volume belongs to a replicated Redis. See docs/how-to/high-availability.md." | store $SINGLE_AOF
 }
 
 release_volume() { ln -sfn "${AOF##*/}" $SINGLE_AOF; }

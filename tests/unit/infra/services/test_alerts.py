@@ -15,8 +15,6 @@ from tests.common.infra.store_alerts import store_alerts
 from tests.common.recording import Recording, record
 from tests.common.stacks import ROOT, stack_config
 
-FORMER_RUNBOOKS = ROOT / "infra" / "monitoring" / "RUNBOOKS.md"
-"""Alerts of earlier releases link to its sections."""
 
 
 def rules(stack: Recording) -> list[dict[str, Any]]:
@@ -30,8 +28,8 @@ def alerts(stack: Recording) -> dict[str, dict[str, Any]]:
 
 def test_alerts_match_runbook_sections(each_stack: Recording) -> None:
     of_library = {alert["alert"] for alert in (*component_alerts(), *store_alerts())}
-    for page, names in ((RUNBOOKS, of_library.union(alerts(each_stack))), (FORMER_RUNBOOKS, set(alerts(each_stack)))):
-        assert sorted(re.findall(r"^## (\w+)$", page.read_text(), re.MULTILINE)) == sorted(names)
+    sections = re.findall(r"^## (\w+)$", RUNBOOKS.read_text(), re.MULTILINE)
+    assert sorted(sections) == sorted(of_library.union(alerts(each_stack)))
 
 
 def test_alert_has_severity_description_and_runbook(each_stack: Recording) -> None:
