@@ -13,7 +13,7 @@ import yaml
 from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import EXAMPLES, Checkout
-from eco2._project import own_app, requirements, workflow
+from eco2._project import imports, own_app, program_code, requirements, workflow
 from eco2._project.build_context import find_ignore_file
 from eco2._project.private_files import GIT_IGNORED, PRIVATE_FILES
 from eco2._project.requirements import PACK
@@ -23,11 +23,10 @@ from eco2._project.wheel import Wheel
 IMAGE = "image"
 """The project's setting that names the image of its Dockerfile."""
 
-_UPSERT = "kubernetes:upsertExistingObjects"
 _DOCKERFILE = "Dockerfile"
 _LIBRARY_POLICIES = {"dev": "library.json", "prod": "library-prod.json"}
 _OBSOLETE_SETTING = re.compile(rb"(?m)^( +)eco2:refuseDataLoss:.*\n?(?:\1 +\S.*\n?)*")
-"""An earlier ``init`` has written this setting into Pulumi.yaml."""
+"""``init`` of 0.10.0 has written this setting into Pulumi.yaml."""
 _NOT_IN_IMAGE = (".github", ".lab", "Pulumi.yaml", "policies", "stacks")
 """A change to the deployment files must not build a new image."""
 
@@ -46,10 +45,10 @@ def update_project(checkout: Checkout, folder: Path) -> list[Path]:
         raise CliError(f"{folder} has no Pulumi.yaml. Pass the project's folder, or omit --update to create a project")
     if folder.resolve() == checkout.root:
         raise CliError(f"{folder} is a checkout of Eco², which deploys its own code. Update it with Git")
-    files = _pin_wheel(folder, Wheel.from_package(checkout), aws=True)
+    files = _pin_wheel(folder, Wheel.from_package(checkout), aws=program_code.uses_name(folder, "settings.load"))
     _add_lines(folder / ".gitignore", *GIT_IGNORED)
     file = folder / "Pulumi.yaml"
-    return list(dict.fromkeys([*files, *_enable_upserts(file), *_remove_obsolete_setting(file)]))
+    return list(dict.fromkeys([*files, *_prefix_imports(checkout, folder), *_remove_obsolete_setting(file)]))
 
 
 def _remove_obsolete_setting(file: Path) -> list[Path]:
@@ -60,14 +59,16 @@ def _remove_obsolete_setting(file: Path) -> list[Path]:
     return [Path(file.name)]
 
 
-def _enable_upserts(file: Path) -> list[Path]:
-    """Add the provider setting that shared operators need, beside those that an earlier ``init`` has written."""
-    text = file.read_text("utf-8-sig")
-    if _UPSERT in text or not (found := re.search(r"(?m)^( +)kubernetes:enableSecretMutable:", text)):
-        return []
-    setting = f"{found[1]}{_UPSERT}:\n{found[1]}  value: 'true'\n"
-    file.write_text(text[: found.start()] + setting + text[found.start() :], "utf-8")
-    return [Path(file.name)]
+def _prefix_imports(checkout: Checkout, folder: Path) -> list[Path]:
+    """Edit the files beside the program and the policy pack, and return those that have changed."""
+    folders = (requirements.get_requirements_path(folder).parent, folder / "policies")
+    changed = []
+    for file in sorted(file for parent in folders for file in parent.glob("[!.]*.py")):
+        code = file.read_bytes()
+        if (edited := imports.add_prefix(code, checkout.root, (folder, file.parent))) != code:
+            file.write_bytes(edited)
+            changed.append(file.relative_to(folder))
+    return changed
 
 
 def create_project(checkout: Checkout, destination: Path, example: str, name: str = "", app: str = "") -> list[Path]:
@@ -85,9 +86,8 @@ def create_project(checkout: Checkout, destination: Path, example: str, name: st
         Path("Pulumi.yaml"): _to_yaml(project),
         Path(PACK): _to_yaml({**read_stack_file(checkout.root / PACK), "runtime": "python"}),
     }
-    # A checkout's program and policy pack import top-level folders, which the package installs under `eco2`.
     for file in [file for file in copies if file.name == "__main__.py"]:
-        texts[file] = re.sub(r"(?m)^from (?=(infra|policies)\b)", "from eco2.", copies.pop(file).read_text("utf-8"))
+        texts[file] = imports.add_prefix(copies.pop(file).read_bytes(), checkout.root).decode()
     if app:
         copies = {file: source for file, source in copies.items() if file.match("Pulumi.*") or file.match("policies/*")}
         texts |= own_app.generate_files(destination, project["name"], app)

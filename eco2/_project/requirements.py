@@ -52,7 +52,7 @@ def declare_toolchain(folder: Path, virtualenv: Path) -> list[Path]:
     return changed
 
 
-def pin_requirements(folder: Path, wheel: Wheel, *, aws: bool = True) -> list[Path]:
+def pin_requirements(folder: Path, wheel: Wheel, *, aws: bool) -> list[Path]:
     """Make the project require this wheel, and return the written files. Raises ``CliError``.
 
     A new file pins the installed versions of Pulumi's SDKs. An existing file keeps all other requirements, and its
@@ -71,7 +71,7 @@ def pin_requirements(folder: Path, wheel: Wheel, *, aws: bool = True) -> list[Pa
     if content.text:
         notes = [*_update_requirements(content, written, aws=aws), *_find_conflicts(content, wheel)]
     else:
-        sdks = map(_pin_installed_version, (*_SDKS, _AWS) if aws else _SDKS)
+        sdks = (_pin_sdk(name, wheel) for name in ((*_SDKS, _AWS) if aws else _SDKS))
         content.text = _HEADER + "\n".join([f"./{written.name}", *sdks, ""])
         notes = []
     content.save()
@@ -105,8 +105,10 @@ def _find_conflicts(content: RequirementsFile, wheel: Wheel) -> Iterator[str]:
         yield "Eco² does not need pulumi-policy, which restricts protobuf. Remove it unless your own policies use it."
 
 
-def _pin_installed_version(name: str) -> str:
-    return "".join([name, *(f"=={distribution.version}" for distribution in _installed_distributions(name)[:1])])
+def _pin_sdk(name: str, wheel: Wheel) -> str:
+    """Pin the installed version. The AWS SDK may be missing, and then gets the oldest one that Eco² supports."""
+    installed = _installed_distributions(name)
+    return f"{name}=={installed[0].version if installed else wheel.get_oldest_version(name)}"
 
 
 def install_requirements(folder: Path) -> None:

@@ -53,6 +53,11 @@ class Wheel:
         """The requirements of a plain install, without those of extras."""
         return list(map(Requirement, re.findall(r"(?m)^Requires-Dist: ([^;\n]+)$", self.info["METADATA"])))
 
+    def get_oldest_version(self, name: str) -> str:
+        """Return the lower bound of a requirement, which may belong to an extra."""
+        [version] = re.findall(rf"(?m)^Requires-Dist: {name}(?![\w-]).*>=([\d.]+)", self.info["METADATA"])
+        return str(version)
+
     def write(self, folder: Path) -> Path:
         """Write the wheel and return its path. The same content gives the same bytes."""
         stem = f"{NAME}-{self.version}"

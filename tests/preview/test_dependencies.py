@@ -16,18 +16,19 @@ from tests.preview.projects import assert_passes_the_policies
 pytestmark = pytest.mark.long
 
 RANGES = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
-LOWEST = [requirement.replace(">=", "==") for requirement in RANGES]
+LOWEST = [*(requirement.replace(">=", "==") for requirement in RANGES), "pulumi-aws==6.0.4"]
+"""A user's program may have an AWS SDK that is too old for Eco²'s own stack."""
 NEWEST = ["pulumi-aws>=7", "protobuf>=6"]
 WITH_SECRETS = """
 import asyncio, json, pulumi, pulumi_kubernetes as k8s
 from eco2 import Bucket, Backups, PostgreSQL
-from infra.library import _versions
+from infra.library.engine import versions
 from infra.library.kubernetes.live import LiveCluster
 
 async def read_kubeconfig(provider):
     return json.loads((await LiveCluster.from_settings_of(provider)).kubeconfig)
 
-_versions.RECOMMENDED_PULUMI = (99, 0)
+versions.RECOMMENDED_PULUMI = (99, 0)
 mapping = pulumi.Output.secret({{"kind": "Config"}})
 pulumi.export("kubeconfig", asyncio.ensure_future(read_kubeconfig(k8s.Provider("eks", kubeconfig=mapping))))
 files = pulumi.ResourceOptions(provider=k8s.Provider("files", kubeconfig="", render_yaml_to_directory="files"))

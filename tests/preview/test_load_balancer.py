@@ -9,9 +9,9 @@ from tests.preview.offline_stack import UP, offline_stack
 PROGRAM = """
 from pulumi_kubernetes.core.v1 import Service
 from infra.config import settings
-from infra.services import _api_service, gateway
+from infra.services import api_service, gateway
 
-exposure = _api_service.build_service_exposure(settings.load().api, gateway.HTTP, on_aws=False)
+exposure = api_service.build_service_exposure(settings.load().api, gateway.HTTP, on_aws=False)
 Service("scan-api", metadata={"name": "scan-api", "namespace": "scan"}, spec={"type": exposure.type})
 """
 

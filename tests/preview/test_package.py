@@ -108,7 +108,8 @@ def install_pulumi(programs: Path, downloads: Path) -> None:
 
 
 @pytest.mark.long
-def test_fresh_pulumi_previews_in_empty_folder_without_building(package: Package, tmp_path: Path) -> None:
+def test_fresh_pulumi_previews_in_empty_folder_without_building(wheel: Path, tmp_path: Path) -> None:
+    package = Package(tmp_path, f"{wheel}[aws]")
     install_pulumi(tmp_path / "bin", tmp_path / "downloads")
     with Downloads(tmp_path / "downloads") as server:
         machine = (
@@ -159,6 +160,10 @@ def test_package_installs_from_git_url(tmp_path: Path) -> None:
     package = Package(tmp_path, f"eco2-async @ git+file://{ROOT}")
     package.run_shell("eco2 render --out objects")
     assert len(list((package.folder / "objects").rglob("*.yaml"))) > 300
+    package.run_shell("eco2 check objects")
+    assert "eco2-async[aws]" in package.run_shell("eco2 preview --stack prod 2>&1", check=False).stdout
+    package.run_shell("eco2 init mine")
+    assert "aws:eks:NodeGroup" in package.run_shell("eco2 preview --stack prod", "mine").stdout
 
 
 @pytest.fixture
@@ -281,13 +286,16 @@ def test_user_packages_coexist_with_same_named_library_packages(
     package.run_shell(f"""{python} -c '{both}; CeleryApp; assert "pulumi_aws" not in sys.modules'""", str(tmp_path))
 
 
-def test_released_import_paths_resolve_to_library(package: Package, python: Path) -> None:
-    former = "import eco2, app.topology, infra.resources as former; from infra.rabbitmq import Broker"
-    package.run_shell(f"{python} -c '{former}; assert former.Resources is eco2.Resources'")
-    same = "import app.topology, eco2.app.topology as new; assert app.topology is new"
-    package.run_shell(f"{python} -c '{same}; import app.gateway.public, policies.pack'")
-    for module in ("eco2", "lab"):
-        assert package.run_shell(f"{python} -m {module} --version").stdout == package.run_shell("eco2 --version").stdout
+def test_wheel_installs_only_eco2(wheel: Path, package: Package, python: Path) -> None:
+    with zipfile.ZipFile(wheel) as archive:
+        assert {name.partition("/")[0] for name in archive.namelist() if ".dist-info/" not in name} == {"eco2"}
+    assert "pulumi-aws" not in package.run_shell(f"uv pip freeze --python={python}").stdout
+
+
+def test_documented_modules_run_from_the_package(package: Package, python: Path) -> None:
+    assert package.run_shell(f"{python} -m eco2 --version").stdout == package.run_shell("eco2 --version").stdout
+    for module in ("eco2.infra.manifests", "eco2.infra.restore"):
+        assert package.run_shell(f"{python} -m {module} --help").stdout.startswith(f"usage: python -m {module} ")
 
 
 def test_wheel_has_the_sample_photos_and_no_tests(wheel: Path) -> None:
@@ -303,10 +311,11 @@ def test_wheel_contains_every_command_import(package: Package, python: Path) -> 
     sources = "".join(file.read_text() for file in ROOT.glob("eco2/_cli/commands/*.py"))
     modules = set(re.findall(r"(?m)^ +from (\S+) import", sources))
     assert {"lab.chaos.command", "eco2._cli.doctor.command"} <= modules
-    first = "import eco2, sys; sys.path.insert(0, eco2._ROOT)"
+    first = "import sys, eco2._base.paths as paths; paths.prefer_own_packages()"
     with_extras = {"lab.chaos.command", "lab.builder.sbom"}
     extras = f"lab.extras.load_extras(); import {', '.join(with_extras)}"
-    package.run_shell(f"{python} -c '{first}; import {', '.join(modules - with_extras)}; {extras}'")
+    one_copy = 'assert not {"eco2.app", "eco2.infra", "eco2.policies"} & sys.modules.keys()'
+    package.run_shell(f"{python} -c '{first}; import {', '.join(modules - with_extras)}; {extras}; {one_copy}'")
     installed = package.run_shell(f"uv pip freeze --python={python}").stdout
     assert not re.findall("cyclonedx|psycopg|pulumi-policy|redis", installed)
 
@@ -330,7 +339,7 @@ def test_chaos_command_accepts_options(package: Package, options: str) -> None:
     assert "no such fault: none; choose from redis-" in package.run_shell(f"eco2 chaos {options}", check=False).stderr
 
 
-def test_new_projects_need_no_import_hook(package: Package, python: Path, tmp_path: Path) -> None:
+def test_new_projects_import_only_eco2(package: Package, python: Path, tmp_path: Path) -> None:
     for name in ("app", "infra", "lab", "policies"):
         (tmp_path / f"{name}.py").write_text("raise SystemExit('the user\\'s module was imported')")
     for example in EXAMPLES:
@@ -339,8 +348,7 @@ def test_new_projects_need_no_import_hook(package: Package, python: Path, tmp_pa
     # The example `queues` has the module plain_kubernetes beside its program.
     imports = re.findall(r"(?m)^from (?!plain_kubernetes ).*$", programs)
     assert {line.split()[1].partition(".")[0] for line in imports} == {"eco2"}
-    without_hook = "import sys; sys.meta_path[:] = [f for f in sys.meta_path if type(f).__name__ != '_TopLevel']"
-    (tmp_path / "imports.py").write_text("\n".join([without_hook, *imports]))
+    (tmp_path / "imports.py").write_text("\n".join(imports))
     package.run_shell(f"{python} imports.py", str(tmp_path))
 
 
@@ -352,7 +360,7 @@ def test_pin_writes_into_the_projects_stack_file(package: Package, python: Path)
         file.writelines(
             f"  eco2:{operator}OperatorManifest: operator.yml\n" for operator in ("cluster", "topology", "prometheus")
         )
-    package.run_shell(f"{python} -m infra.manifests pin --stack dev", "pinned")
+    package.run_shell(f"{python} -m eco2.infra.manifests pin --stack dev", "pinned")
     assert (folder / "Pulumi.dev.yaml").read_text().count(sha256(b"kind: Namespace\n").hexdigest()) == 3
 
 
@@ -368,7 +376,9 @@ def test_mypy_sees_the_types_of_arguments(package: Package, python: Path, tmp_pa
 @pytest.mark.long
 def test_editable_install_has_the_same_names(tmp_path: Path) -> None:
     package = Package(tmp_path, f"--editable={ROOT}")
-    result = package.run_shell("python -c 'import eco2, infra.users, inspect; print(inspect.getfile(eco2.CeleryApp))'")
+    result = package.run_shell(
+        "python -c 'import eco2.infra.config.settings, inspect; print(inspect.getfile(eco2.CeleryApp))'"
+    )
     assert Path(result.stdout.strip()).is_relative_to(ROOT / "infra")
     package.run_shell("eco2 init shop --example celery")
     assert_passes_the_policies(package.run_shell("eco2 preview", "shop").stdout)

@@ -66,9 +66,7 @@ def test_pages_referenced_in_source_exist() -> None:
 
 
 def test_navigation_and_the_index_list_every_page() -> None:
-    pages = {page.relative_to(DOCS).as_posix() for page in source_files("docs/**/*.md")} - {
-        "README.md"
-    }
+    pages = {page.relative_to(DOCS).as_posix() for page in source_files("docs/**/*.md")} - {"README.md"}
     _home, *sections = tomllib.loads((ROOT / "zensical.toml").read_text())["project"]["nav"]
     assert {page for section in sections for listed in section.values() for page in listed} == pages
     assert not pages - set(LINK.findall((DOCS / "README.md").read_text())), "add these pages to docs/README.md"

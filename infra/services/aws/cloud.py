@@ -12,7 +12,7 @@ from ...library.engine.checks import SettingsError
 from ..postgres.postgres_config import DATABASE
 
 _OLDEST_SDK = Version("7.51.1")
-"""The package allows older versions, for programs that use only its components."""
+"""A project lists this SDK itself, so the extra `aws` in pyproject.toml does not restrict its version."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -87,5 +87,6 @@ def _check_sdk_version() -> None:
     if not installed or Version(installed) < _OLDEST_SDK:
         raise SettingsError(
             f"awsClusterName needs pulumi-aws {_OLDEST_SDK} or later (installed: {installed or 'none'}). "
-            "Require it in the program's requirements.txt, and run `pulumi install`."
+            "Require it in the program's requirements.txt, and run `pulumi install`. Outside a project, install "
+            "eco2-async[aws]."
         )

@@ -39,6 +39,24 @@ def test_update_ignores_private_files_and_removes_obsolete_setting(
     assert ignored.split() == private
 
 
+def test_update_prefixes_only_imports_of_eco2s_modules(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    create_project(Checkout.locate_current(), tmp_path, "celery")
+    monkeypatch.setattr(project, "_pin_wheel", lambda *_, **__: [])
+    monkeypatch.setattr(project.Wheel, "from_package", lambda _: None)
+    program, pack = tmp_path / "stacks" / "__main__.py", tmp_path / "policies" / "__main__.py"
+    current_pack = pack.read_text()
+    pack.write_text(current_pack.replace("eco2.", ""))
+    own = b"from app.tasks import add\r\nfrom infra.dns import zone\r\n"
+    program.write_bytes(b"from infra.config import settings\r\nfrom app.topology import ECO2\r\n" + own)
+
+    changed = project.update_project(Checkout.locate_current(), tmp_path)
+
+    assert changed == [Path("policies/__main__.py"), Path("stacks/__main__.py")]
+    assert pack.read_text() == current_pack
+    prefixed = b"from eco2.infra.config import settings\r\nfrom eco2.app.topology import ECO2\r\n"
+    assert program.read_bytes() == prefixed + own
+
+
 def test_init_refuses_to_overwrite_files(tmp_path: Path) -> None:
     (tmp_path / "Pulumi.dev.yaml").write_text("mine")
     with pytest.raises(CliError, match=r"Pulumi\.dev\.yaml"):

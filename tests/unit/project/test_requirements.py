@@ -23,10 +23,16 @@ PINS = [f"{name}=={version(name)}" for name in ("pulumi", "pulumi-kubernetes")]
 AWS = f"pulumi-aws=={version('pulumi-aws')}"
 
 
+METADATA = """\
+Name: eco2-async
+Version: 0.1.0
+Requires-Dist: pulumi<4,>=3.196
+Requires-Dist: pulumi-aws<8,>=7.50; extra == 'aws'
+"""
+
+
 def wheel_with(code: bytes) -> Wheel:
-    return Wheel(
-        {"eco2/__init__.py": code}, {"METADATA": "Name: eco2-async\nVersion: 0.1.0\nRequires-Dist: pulumi<4,>=3.196\n"}
-    )
+    return Wheel({"eco2/__init__.py": code}, {"METADATA": METADATA})
 
 
 @pytest.fixture(autouse=True)
@@ -46,6 +52,15 @@ def test_init_declares_virtualenv_and_aws_only_for_stack(tmp_path: Path, example
     wheel, *sdks = required(tmp_path)
     assert Path("stacks", wheel) in files
     assert sdks == PINS + [AWS] * (example == "stack")
+
+
+def test_init_pins_oldest_aws_sdk_if_none_is_installed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    installed = requirements.metadata.distributions
+    monkeypatch.setattr(
+        requirements.metadata, "distributions", lambda name: () if "aws" in name else installed(name=name)
+    )
+    project.init_project(HERE, tmp_path, "stack")
+    assert required(tmp_path)[1:] == [*PINS, "pulumi-aws==7.50"]
 
 
 def test_virtualenv_is_excluded_from_image(tmp_path: Path) -> None:
@@ -73,7 +88,7 @@ USERS_LINES = [
 
 def update(folder: Path, content: bytes) -> tuple[bytes, Path]:
     """Updates a project with these requirements, and returns the new ones and the wheel."""
-    project.create_project(HERE, folder, "queues")
+    project.create_project(HERE, folder, "stack")
     file = folder / "stacks" / "requirements.txt"
     file.write_bytes(content)
     project.update_project(HERE, folder)
@@ -147,13 +162,14 @@ def test_ranges_overlap_if_a_version_fits_both(ranges: list[str], expected: bool
     assert found == dict.fromkeys(ranges, expected)
 
 
-def test_update_converts_released_project_idempotently(tmp_path: Path) -> None:
-    project.create_project(HERE, tmp_path, "celery")
+@pytest.mark.parametrize("example", ["stack", "celery"])
+def test_update_declares_environment_idempotently(tmp_path: Path, example: str) -> None:
+    project.create_project(HERE, tmp_path, example)
     (tmp_path / "Pulumi.yaml").write_bytes(b"# ours\r\nname: shop\r\nruntime: python  # bare\r\nmain: stacks\r\n")
     project.update_project(HERE, tmp_path)
     assert (tmp_path / "Pulumi.yaml").read_text().startswith("# ours\n")
     assert requirements.find_outdated_environment(tmp_path) == tmp_path / "stacks" / ".venv"
-    assert AWS in required(tmp_path), "the update removed the AWS SDK from the requirements"
+    assert (AWS in required(tmp_path)) == (example == "stack")
     before = {file: file.read_bytes() for file in tmp_path.rglob("*") if file.is_file()}
     project.update_project(HERE, tmp_path)
     assert {file: file.read_bytes() for file in tmp_path.rglob("*") if file.is_file()} == before
@@ -184,7 +200,7 @@ def test_cli_and_project_version_mismatch_is_reported(tmp_path: Path) -> None:
     installed = Checkout(tmp_path / "site-packages")
     project.init_project(HERE, tmp_path, "queues")
     assert not requirements.version_mismatch_warning(installed, tmp_path)
-    requirements.pin_requirements(tmp_path, wheel_with(b"old"))
+    requirements.pin_requirements(tmp_path, wheel_with(b"old"), aws=False)
     assert "eco2 init --update" in requirements.version_mismatch_warning(installed, tmp_path)
 
 

@@ -13,8 +13,7 @@ from tests.common.infra.alert_cases import RUNBOOKS
 from tests.common.infra.component_monitoring import component_alerts
 from tests.common.infra.store_alerts import store_alerts
 from tests.common.recording import Recording, record
-from tests.common.stacks import ROOT, stack_config
-
+from tests.common.stacks import stack_config
 
 
 def rules(stack: Recording) -> list[dict[str, Any]]:
