@@ -20,9 +20,10 @@ from .library.monitoring.installation import Monitoring
 from .library.monitoring.receivers import AlertReceivers
 from .library.postgres.backups import Backups, Bucket, Restore
 from .library.postgres.component import PostgreSQL
+from .library.rabbitmq.clients import VhostClient
 from .library.rabbitmq.component import RabbitMQ
 from .library.rabbitmq.definitions import Binding, Exchange, Policy, Queue
-from .library.rabbitmq.vhost import Vhost, VhostClient
+from .library.rabbitmq.vhost import Vhost
 from .library.stores.component import Redis
 
 __all__ = [

@@ -18,7 +18,8 @@ from eco2._cli.port_forward import forward_pod_port
 from eco2._cli.stack import CELERY_APP
 from eco2._engine.clusters import Clusters
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object, is_ready, name_of, namespace_of, namespaced_name
-from eco2._engine.state import DEPLOYMENT, Resource, State, metadata_of
+from eco2._engine.state import Resource, State, metadata_of
+from infra.library.engine.resource_types import DEPLOYMENT
 from infra.library.kubernetes.labels import PART_OF
 from infra.library.kubernetes.pod_failures import list_owned, revision_of
 

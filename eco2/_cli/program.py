@@ -10,7 +10,7 @@ import pulumi.runtime
 from eco2._cli.stack import Stack, value_to_text
 from eco2._project.stack_file import MODEL_KEY, PASSWORDS
 from infra.config import settings
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 
 _SECRET = "https://secret.invalid/0123456789"
 _PASSWORD = "0" * 16

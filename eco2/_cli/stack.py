@@ -24,7 +24,7 @@ from eco2._project.stack_file import (
     read_stack_file,
 )
 from infra.config.keys import defaults
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 
 SCAN, CELERY_APP = "eco2:scan:Scan", "eco2:celery:CeleryApp"
 """The types of the components that tell Eco²'s own stack from a Celery app's."""

@@ -14,7 +14,8 @@ from functools import cached_property
 from eco2._base.console import say_to_stderr
 from eco2._engine.kubectl import ClusterClient, ClusterError, Forbidden, MissingContext, Object, Unreachable, name_of
 from eco2._engine.pulumi import Pulumi
-from eco2._engine.state import DEPLOYMENT, Resource, State, is_secret, kubectl_type, metadata_of
+from eco2._engine.state import Resource, State, is_secret, kubectl_type, metadata_of
+from infra.library.engine.resource_types import DEPLOYMENT
 from infra.library.kubernetes.context_errors import describe_wrong_cluster
 
 SETTINGS = ("context", "kubeconfig", "cluster")

@@ -9,7 +9,7 @@ from eco2._base.errors import CliError
 from eco2._engine.clusters import Clusters
 from eco2._engine.events import Events, Step
 from eco2._engine.kubectl import ClusterClient
-from eco2._engine.state import JOB
+from infra.library.engine.resource_types import JOB
 from infra.library.kubernetes.pod_failures import sanitize
 
 _MAX_LINES = 500

@@ -9,7 +9,8 @@ from eco2._engine.history import INTERRUPTED
 from eco2._engine.jobs import is_from_components, is_own_job, stop_job
 from eco2._engine.kubectl import Object
 from eco2._engine.pulumi import Pulumi
-from eco2._engine.state import DEPLOYMENT, JOB, Resource, State, container_images, metadata_of
+from eco2._engine.state import Resource, State, container_images, metadata_of
+from infra.library.engine.resource_types import DEPLOYMENT, JOB
 from infra.library.engine.rollback import UNRECORDED_VARIABLE
 from infra.library.kubernetes.shared import SHARED
 

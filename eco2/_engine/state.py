@@ -11,9 +11,6 @@ from eco2._engine.pulumi import Pulumi
 Resource = Mapping[str, Any]
 """A resource in the format of `pulumi stack export`."""
 
-DEPLOYMENT = "kubernetes:apps/v1:Deployment"
-JOB = "kubernetes:batch/v1:Job"
-
 
 @dataclass(frozen=True)
 class State:

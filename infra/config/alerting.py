@@ -4,7 +4,7 @@ import re
 from dataclasses import dataclass, field
 from typing import Annotated
 
-from ..library.engine.checks import SettingsError
+from ..library.engine.errors import SettingsError
 from ..library.monitoring.receivers import AlertReceivers
 from .keys import Group, Key
 from .network import cidrs, port_numbers

@@ -5,7 +5,8 @@ from typing import Annotated, cast
 
 import pulumi
 
-from ..library.engine.checks import Check, SettingsError, at_least
+from ..library.engine.checks import Check, at_least
+from ..library.engine.errors import SettingsError
 from ..library.kubernetes.flows import ANYWHERE
 from ..library.postgres import backups
 from .checks import check_api_key

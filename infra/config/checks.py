@@ -3,7 +3,8 @@
 import re
 from collections.abc import Mapping
 
-from ..library.engine.checks import PASSWORD, SettingsError
+from ..library.engine.checks import PASSWORD
+from ..library.engine.errors import SettingsError
 
 STORE_PASSWORD_LENGTH = 128
 

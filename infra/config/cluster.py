@@ -5,7 +5,8 @@ from typing import Annotated, Any, cast
 
 import pulumi
 
-from ..library.engine.checks import SettingsError, check_certificates, check_image, check_name, one_of
+from ..library.engine.checks import check_certificates, check_image, check_name, one_of
+from ..library.engine.errors import SettingsError
 from ..library.kubernetes import cluster
 from ..library.kubernetes.flows import KUBE_DNS, Addresses, DnsServers, Pods
 from ..library.kubernetes.live_checks import check_whole_stack

@@ -5,7 +5,7 @@ from typing import Any
 
 import grpc
 
-from ..library.engine.checks import SettingsError
+from ..library.engine.errors import SettingsError
 from ..library.engine.program import has_engine
 from ..library.engine.state import create_state_reader, decode_outputs
 from .gateway import Gateway

@@ -7,7 +7,8 @@ from typing import Annotated
 from urllib.parse import urlsplit
 
 from ..application import ANY_HOST, Hosts, normalize_hosts, normalize_origins
-from ..library.engine.checks import SettingsError, one_of
+from ..library.engine.checks import one_of
+from ..library.engine.errors import SettingsError
 from ..library.kubernetes.flows import SERVICE_HOST
 from .keys import Key
 from .network import LOAD_BALANCER, check_optional_cidrs, client_ranges

@@ -4,7 +4,8 @@ import re
 from dataclasses import dataclass
 from typing import Annotated
 
-from ..library.engine.checks import SettingsError, at_least, one_of
+from ..library.engine.checks import at_least, one_of
+from ..library.engine.errors import SettingsError
 from ..library.kubernetes.resources import quantity
 from .keys import Key
 from .resources import Component

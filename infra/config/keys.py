@@ -9,7 +9,8 @@ import pulumi
 import yaml
 from pulumi.runtime.config import is_config_secret
 
-from ..library.engine.checks import Check, SettingsError
+from ..library.engine.checks import Check
+from ..library.engine.errors import SettingsError
 from ..library.kubernetes.libyaml import SafeLoader
 
 

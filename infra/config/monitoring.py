@@ -4,7 +4,8 @@ import re
 from dataclasses import dataclass, replace
 from typing import Annotated
 
-from ..library.engine.checks import SettingsError, at_least
+from ..library.engine.checks import at_least
+from ..library.engine.errors import SettingsError
 from ..library.kubernetes.resources import quantity
 from ..library.monitoring.prometheus import PrometheusSettings
 from .keys import Group, Key

@@ -5,7 +5,8 @@ from dataclasses import dataclass
 from ipaddress import IPv4Network, ip_network
 from typing import Annotated
 
-from ..library.engine.checks import SettingsError, at_least
+from ..library.engine.checks import at_least
+from ..library.engine.errors import SettingsError
 from ..library.kubernetes.flows import ANYWHERE
 from .keys import Group, Key
 

@@ -3,7 +3,8 @@
 from dataclasses import dataclass
 from typing import Annotated
 
-from ..library.engine.checks import SettingsError, check_name, one_of
+from ..library.engine.checks import check_name, one_of
+from ..library.engine.errors import SettingsError
 from ..library.postgres.flows import OPERATOR_NAMESPACE
 from .backups import Backups
 from .keys import Group, Key

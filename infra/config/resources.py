@@ -5,7 +5,7 @@ from typing import Annotated, Any, ClassVar
 
 import pulumi
 
-from ..library.engine.checks import SettingsError
+from ..library.engine.errors import SettingsError
 from ..library.kubernetes.resources import Resources, amount, quantity, resources_of
 from .keys import Group, Key, defaults
 

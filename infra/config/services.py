@@ -8,7 +8,8 @@ from urllib.parse import urlsplit
 
 import pulumi
 
-from ..library.engine.checks import SettingsError, at_least, one_of
+from ..library.engine.checks import at_least, one_of
+from ..library.engine.errors import SettingsError
 from ..library.kubernetes.resources import quantity
 from .checks import check_api_key, check_password
 from .keys import Group, Key

@@ -10,7 +10,8 @@ from typing import Annotated, Any, TypeVar, get_type_hints
 
 import pulumi
 
-from ..library.engine.checks import SettingsError, at_least
+from ..library.engine.checks import at_least
+from ..library.engine.errors import SettingsError
 from ..library.kubernetes.flows import ANYWHERE as ANYWHERE
 from ..library.kubernetes.live_checks import check_whole_stack
 from ..library.kubernetes.resources import amount, quantity

@@ -13,7 +13,7 @@ from typing import Any
 import pulumi
 import yaml
 
-from ..library.engine.checks import SettingsError
+from ..library.engine.errors import SettingsError
 from ..library.engine.rollback import REPLACED_IMAGES, ROLLED_BACK_AT, ROLLED_BACK_TO
 from ..library.kubernetes.libyaml import SafeLoader
 from ..library.kubernetes.manifests import find_project_root

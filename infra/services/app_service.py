@@ -9,7 +9,7 @@ from pulumi_kubernetes.core import v1 as core
 from ..application import topology
 from ..config.cluster import Images
 from ..config.services import Beat, Replicated
-from ..library.engine.checks import SettingsError
+from ..library.engine.errors import SettingsError
 from ..library.kubernetes.credentials import FINGERPRINT, fingerprint
 from ..library.kubernetes.placement import fast_eviction_tolerations
 from ..library.kubernetes.probes import METRICS, Port

@@ -32,6 +32,7 @@ from ..library.kubernetes.flows import (
 )
 from ..library.kubernetes.probes import METRICS
 from ..library.monitoring import targets
+from ..library.monitoring.brokers import BROKER_METRICS_PORT
 from ..library.rabbitmq import cluster as rabbitmq
 from ..library.rabbitmq.flows import (
     CLUSTER_OPERATOR,
@@ -112,7 +113,7 @@ IN_MESH = _select_pods(declared.is_in_mesh)
 MEASURED = (
     *((PODS[service.name], (port.number,)) for service, port in metrics.PORTS.items()),
     *((pods, (METRICS.number,)) for pods in (REDIS, _SENTINELS, POSTGRES)),
-    (BROKERS, (rabbitmq.METRICS_PORT,)),
+    (BROKERS, (BROKER_METRICS_PORT,)),
     (CLUSTER_OPERATOR, (operators.CLUSTER_OPERATOR_PORT,)),
     (TOPOLOGY_OPERATOR, (operators.TOPOLOGY_OPERATOR_PORT,)),
 )

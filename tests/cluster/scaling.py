@@ -12,7 +12,7 @@ import httpx
 from prometheus_client.parser import text_string_to_metric_families
 
 from infra.library.kubernetes.autoscaling import LAST_POD_SECONDS
-from infra.library.rabbitmq.cluster import METRICS_PORT
+from infra.library.monitoring.brokers import BROKER_METRICS_PORT
 from lab.clients.shell import Shell
 from tests.cluster.profiles import PROD_OPTIONS
 from tests.common.clients import ROOT, Json, wait_for
@@ -104,7 +104,7 @@ def deliveries(brokers: Iterable[Json], vhost: str, queues: Collection[str]) -> 
     """Returns the numbers of delivered, redelivered and acknowledged messages for these queues."""
     counts: Counter[str] = Counter()
     for broker in brokers:
-        url = f"http://{broker['status']['podIP']}:{METRICS_PORT}/metrics/detailed"
+        url = f"http://{broker['status']['podIP']}:{BROKER_METRICS_PORT}/metrics/detailed"
         page = httpx.get(url, params={"family": "queue_delivery_metrics", "vhost": vhost}, timeout=30)
         for family in text_string_to_metric_families(page.raise_for_status().text):
             for sample in family.samples:

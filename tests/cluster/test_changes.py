@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 import yaml
 
-from infra.library.celery.vhost import dead_letter_queue
+from infra.library.rabbitmq.dead_letters import dead_letter_queue
 from lab.clients.brokers import run_rabbitmqctl
 from lab.clients.shell import Shell
 from tests.cluster.clients import Stack, keep_library_settings

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from infra.library.celery.vhost import dead_letter_queue
+from infra.library.rabbitmq.dead_letters import dead_letter_queue
 from lab.clients.brokers import run_rabbitmqctl
 from tests.cluster.shop import Shop, assert_each_feature_works
 from tests.common.clients import Json, wait_for

@@ -20,6 +20,7 @@ from kombu import Connection
 
 from infra.library.celery import vhost
 from infra.library.celery.arguments import Beat
+from infra.library.rabbitmq.dead_letters import dead_letter_queue
 from tests.certificates import Authority, Certificate
 from tests.common.clients import wait_for
 from tests.containers.support.application import Application
@@ -139,7 +140,7 @@ def test_dead_letters_can_be_listed_and_retried(shop: Shop) -> None:
     with shop.running(DEFAULT):
         killer = shop.publish("answer = deadly.delay('mended').id")
         astray = shop.publish("answer = add.apply_async((2, 3), routing_key='nowhere').id")
-        wait_for("it is a dead letter", lambda: shop.broker.messages(vhost.dead_letter_queue("celery")), 180)
+        wait_for("it is a dead letter", lambda: shop.broker.messages(dead_letter_queue("celery")), 180)
         assert shop.launcher("dead-letters", "celery") == f"{killer} shop.deadly delivery_limit\n"
         assert shop.launcher("dead-letters", "unrouted") == f"{astray} shop.add unrouted\n"
         with pytest.raises(RuntimeError, match="The app has no queue nowhere"):
@@ -159,9 +160,9 @@ def test_unknown_and_expired_tasks_are_dead_lettered_but_failed_are_not(shop: Sh
     with shop.running(DEFAULT):
         assert shop.publish("failing = add.delay(1, 'a'); failing.get(30, propagate=False); answer = failing.failed()")
         unknown = shop.publish("answer = app.send_task('nobody.knows').id")
-        wait_for("both are dead letters", lambda: len(shop.broker.messages(vhost.dead_letter_queue("celery"))) >= 2)
+        wait_for("both are dead letters", lambda: len(shop.broker.messages(dead_letter_queue("celery"))) >= 2)
     listed = shop.launcher("dead-letters", "celery").splitlines()
-    shop.broker.purge(vhost.dead_letter_queue("celery"))
+    shop.broker.purge(dead_letter_queue("celery"))
     assert sorted(listed) == sorted([f"{expired} shop.add expired", f"{unknown} nobody.knows rejected"])
 
 
@@ -187,7 +188,7 @@ def test_broker_users_have_least_privilege(shop: Shop) -> None:
         (publisher, "basic_get", "celery"),
         (publisher, "queue_purge", "celery"),
         (publisher, "queue_delete", "celery"),
-        (publisher, "basic_get", vhost.dead_letter_queue("celery")),
+        (publisher, "basic_get", dead_letter_queue("celery")),
         (worker, "basic_get", "reports"),
         (worker, "queue_delete", "celery"),
         (worker, "exchange_delete", vhost.TASKS),

@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from infra.library.celery.arguments import Worker
-from infra.library.celery.vhost import UNROUTED, dead_letter_queue
+from infra.library.celery.vhost import UNROUTED
+from infra.library.rabbitmq.dead_letters import dead_letter_queue
 from tests.common.clients import wait_for
 from tests.containers.support.application import Application
 from tests.containers.support.celery_shop import Shop, install_locked, prepend_pythonpath

@@ -16,6 +16,7 @@ import pytest
 
 from infra.library.celery import hook, vhost
 from infra.library.celery.arguments import Beat, Worker
+from infra.library.rabbitmq.dead_letters import dead_letter_queue
 from tests.common.clients import wait_for
 from tests.containers.support.application import API, Application
 from tests.containers.support.celery_shop import (
@@ -88,7 +89,7 @@ def shared_shop(
 @pytest.fixture
 def shop(shared_shop: Shop) -> Iterator[Shop]:
     yield shared_shop
-    for queue in (*QUEUES, *map(vhost.dead_letter_queue, (*QUEUES, vhost.UNROUTED))):
+    for queue in (*QUEUES, *map(dead_letter_queue, (*QUEUES, vhost.UNROUTED))):
         shared_shop.broker.purge(queue)
 
 
@@ -376,7 +377,7 @@ def test_dead_letters_are_listed_shown_and_retried(shop: Shop) -> None:
         add.apply_async((5, 6), routing_key='nowhere').id,
     ]"""
     first, second, astray = shop.publish(sending)
-    wait_for("two have expired", lambda: len(shop.broker.messages(vhost.dead_letter_queue("reports"))) == 2)
+    wait_for("two have expired", lambda: len(shop.broker.messages(dead_letter_queue("reports"))) == 2)
 
     rows = [line.split() for line in shop.launcher("letters", "list").splitlines()[1:]]
     assert [row[:3] for row in rows] == [
@@ -395,9 +396,9 @@ def test_dead_letters_are_listed_shown_and_retried(shop: Shop) -> None:
     with shop.running(REPORTS):
         assert [shop.result(second), shop.result(astray)] == [7, 11]
     assert [
-        message["properties"]["headers"]["id"] for message in shop.broker.messages(vhost.dead_letter_queue("reports"))
+        message["properties"]["headers"]["id"] for message in shop.broker.messages(dead_letter_queue("reports"))
     ] == [first]
-    assert not queued_tasks(shop, vhost.dead_letter_queue(vhost.UNROUTED))
+    assert not queued_tasks(shop, dead_letter_queue(vhost.UNROUTED))
 
 
 @pytest.mark.long
@@ -405,11 +406,11 @@ def test_undecodable_dead_letter_is_kept_when_retry_queue_is_full(shop: Shop) ->
     headers = {"id": "\x1b[2J", "task": "shop.add"}
     with shop.running(REPORTS):
         shop.broker.publish(vhost.TASKS, "reports", "{", headers=headers, content_type="application/json")
-        wait_for("it is a dead letter", lambda: queued_tasks(shop, vhost.dead_letter_queue("reports")))
+        wait_for("it is a dead letter", lambda: queued_tasks(shop, dead_letter_queue("reports")))
     shown = json.loads(shop.launcher("letters", "show"))
     assert (shown["task_id"], shown["reason"], shown["body"]) == ("?[2J", "rejected", {"base64": "ew=="})
     with short_queue(shop):
         shop.web("app = Celery()" + SEND_UNTIL_REFUSED)
         with pytest.raises(RuntimeError, match="The queue reports did not accept the task"):
             shop.launcher("letters", "retry", "--all", "--yes")
-    wait_for("it is back", lambda: queued_tasks(shop, vhost.dead_letter_queue("reports")) == ["shop.add"])
+    wait_for("it is back", lambda: queued_tasks(shop, dead_letter_queue("reports")) == ["shop.add"])

@@ -12,7 +12,8 @@ import amqp
 import pytest
 
 from app import topology
-from infra.library.celery.vhost import DEAD, dead_letter_queue
+from infra.library.celery.vhost import DEAD
+from infra.library.rabbitmq.dead_letters import dead_letter_queue
 from tests.common.clients import wait_for
 from tests.containers.support import celery_shop
 from tests.containers.support.alarms import disk_alarm

@@ -23,7 +23,7 @@ from eco2._cli.preflight.images import check_images, check_localhost, list_runni
 from eco2._cli.preflight.tools import CONTEXT as CONTEXT
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError, Forbidden
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 
 Check = Callable[[Stack, ClusterClient], Iterable[Finding]]
 

@@ -14,7 +14,7 @@ from eco2._project.stack_file import BACKUP_SECRETS, MODEL_KEY, PASSWORDS
 from infra.config.cluster import LIBRARY_SETTINGS
 from infra.config.keys import declarations
 from infra.config.unread_settings import list_unread_settings
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 
 _USER_LIMITS = {"userOpenScans": "5", "userScansPerDay": "200"}
 

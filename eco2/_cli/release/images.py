@@ -14,7 +14,8 @@ from eco2._cli.target import format_command
 from eco2._engine.history import Update
 from eco2._project.project import IMAGE
 from eco2._project.stack_file import qualify_setting_key, read_stack_file
-from infra.library.engine.checks import SettingsError, check_image
+from infra.library.engine.checks import check_image
+from infra.library.engine.errors import SettingsError
 
 
 def list_image_keys(stack: Stack) -> list[str]:

@@ -9,7 +9,8 @@ from eco2._cli.release.releases import images_of
 from eco2._cli.stack import Stack
 from eco2._engine.history import Update
 from eco2._engine.kubectl import ClusterClient, Object, name_of, namespace_of
-from eco2._engine.state import DEPLOYMENT, JOB, Resource, container_images, kubectl_type
+from eco2._engine.state import Resource, container_images, kubectl_type
+from infra.library.engine.resource_types import DEPLOYMENT, JOB
 from infra.library.kubernetes.pod_failures import list_owned
 
 _FIELD_MANAGER = "pulumi-kubernetes"

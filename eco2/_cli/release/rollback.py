@@ -20,10 +20,11 @@ from eco2._engine.jobs import is_own_job, stop_job
 from eco2._engine.kubectl import is_true
 from eco2._engine.pulumi import Pulumi
 from eco2._engine.recovery import refresh
-from eco2._engine.state import JOB, metadata_of
+from eco2._engine.state import metadata_of
 from eco2._engine.stuck_pods import StuckPods
 from eco2._engine.update import UpdateFailed
 from eco2._engine.watcher import Workload
+from infra.library.engine.resource_types import JOB
 from infra.library.engine.rollback import ROLLED_BACK_AT, ROLLED_BACK_TO
 
 

@@ -6,10 +6,11 @@ from collections.abc import Collection, Sequence
 from eco2._base.console import say
 from eco2._engine.clusters import Clusters
 from eco2._engine.kubectl import Object
-from eco2._engine.state import DEPLOYMENT, Resource, State, container_images, metadata_of
+from eco2._engine.state import Resource, State, container_images, metadata_of
 from eco2._engine.stuck_pods import StuckPods
 from eco2._engine.update import UpdateFailed
 from eco2._engine.watcher import PodWatcher, Workload
+from infra.library.engine.resource_types import DEPLOYMENT
 from infra.library.kubernetes.pod_failures import POLL_SECONDS
 from infra.library.kubernetes.rollout_status import is_rolled_out
 

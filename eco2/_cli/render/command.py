@@ -26,7 +26,7 @@ from eco2._engine.settings import needed_secrets, optional_secrets, program_secr
 from eco2._engine.workspace import Workspace
 from eco2._project.stack_file import NAMESPACE, read_stack_file
 from infra.config.exposure import check_load_balancer_is_kept
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 
 GUIDE = "README.md"
 

@@ -29,7 +29,7 @@ from eco2._cli.stack import Stack, load_stack
 from eco2._cli.stack_settings import write_stack_settings
 from eco2._engine.kubectl import ClusterClient
 from eco2._project.stack_file import qualify_setting_key
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 
 _ESC_WARNING = (
     "warning: setup does not read a KUBECONFIG that the stack's ESC environment sets, but `pulumi up` does. If it sets "

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 import pulumi
 from pulumi_kubernetes.core import v1 as core
 
-from ..engine.checks import SettingsError, check_name
+from ..engine.checks import check_labels, check_name
 from ..engine.data_resources import GENERATED_SECRET
+from ..engine.errors import SettingsError
 from ..engine.inputs import InputList, InputMap, accepts_inputs, derive, is_plain, merge_maps, validated
 from ..engine.renames import choose_object_name
-from ..engine.value_checks import check_labels
 from ..kubernetes import volumes as volume_checks
 from ..kubernetes.autoscaling import COUNTER_TAGS, Scaled, by_cpu, by_queue_length, queue_trigger
 from ..kubernetes.changes import with_fixed_location
@@ -23,28 +23,22 @@ from ..kubernetes.labels import metadata_of, selector
 from ..kubernetes.namespaces import Namespaces, NamespacesArgs
 from ..kubernetes.passwords import persistent_password
 from ..kubernetes.providers import on_cluster_of
+from ..kubernetes.volumes import volume_claim
 from ..kubernetes.workload import Workload
 from ..monitoring.celery import watch_app
 from ..rabbitmq.component import RabbitMQ
+from ..rabbitmq.dead_letters import dead_letter_queue
 from ..rabbitmq.definitions import Rights, any_of
 from ..rabbitmq.topology import Topology, TopologyArgs
 from ..rabbitmq.users import User, UserArgs
 from ..stores.connections import Store, Variable
-from ..stores.store import volume_claim
 from . import checks, pods, processes, routes
 from .arguments import Beat, Egress, Migration, Pod, RedisResults, ResultsFromSecret, Scale, SharedVolume, Worker
 from .hook import launcher_mount
 from .network import AppNetwork, redis_pods
 from .plan import MAX_PART_LENGTH, AppPlan
 from .results import ResultBackend, declare_redis_backend
-from .vhost import (
-    UNROUTED,
-    build_celery_settings,
-    build_vhost_definitions,
-    dead_letter_queue,
-    publisher_permissions,
-    worker_permissions,
-)
+from .vhost import UNROUTED, build_celery_settings, build_vhost_definitions, publisher_permissions, worker_permissions
 from .web import Flower, Web
 
 _TYPE = "eco2:celery:CeleryApp"

@@ -10,9 +10,9 @@ from typing import Literal, Self
 import pulumi
 from pulumi_kubernetes.core import v1 as core
 
-from ..engine.checks import DNS_LABEL, SettingsError, one_of
+from ..engine.checks import DNS_LABEL, check_integer, check_labels, check_strings, check_type, one_of, parse_duration
+from ..engine.errors import SettingsError
 from ..engine.inputs import InputList, InputMap, accepts_inputs, derive, is_plain, when_known
-from ..engine.value_checks import check_integer, check_labels, check_strings, check_type, parse_duration
 from ..kubernetes.flows import INTERNET, Addresses, Namespace, Peer, Pods
 from ..kubernetes.resources import Resources, amount
 from ..kubernetes.security import APP_UID

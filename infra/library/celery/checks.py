@@ -8,9 +8,9 @@ from pathlib import PurePosixPath
 import pulumi
 from pulumi_kubernetes.core import v1 as core
 
-from ..engine.checks import FIXED_VERSION, SettingsError, check_image, is_floating
+from ..engine.checks import FIXED_VERSION, check_image, check_strings, is_floating
+from ..engine.errors import SettingsError
 from ..engine.inputs import when_known
-from ..engine.value_checks import check_strings
 from ..kubernetes.resources import amount
 
 LAUNCHER_FOLDER = "/etc/eco2-celery"

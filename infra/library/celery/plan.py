@@ -10,9 +10,9 @@ from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from eco2._routing.series import NEWEST
 
-from ..engine.checks import SettingsError, check_digest, check_name
+from ..engine.checks import check_digest, check_integer, check_name, check_strings, check_type
+from ..engine.errors import SettingsError
 from ..engine.inputs import InputList, InputMap, accepts_inputs, derive, is_plain, validated
-from ..engine.value_checks import check_integer, check_strings, check_type
 from ..kubernetes import priority
 from ..kubernetes.cluster import Cluster
 from ..kubernetes.labels import metadata_of

@@ -7,8 +7,8 @@ from typing import Any
 import pulumi
 from pulumi_kubernetes.core import v1 as core
 
+from ..engine.checks import parse_duration
 from ..engine.inputs import InputMap, derive, merge_maps, reshape
-from ..engine.value_checks import parse_duration
 from ..kubernetes.credentials import FINGERPRINT, fingerprint, plain_env, secret_env
 from ..kubernetes.job import JobArgs
 from ..kubernetes.probes import Port

@@ -10,8 +10,7 @@ from typing import Any
 import pulumi
 
 from ..engine.inputs import derive
-from ..rabbitmq.dead_letters import QUORUM_LIMITS, SIZE_LIMIT, UNLIMITED_DELIVERIES
-from ..rabbitmq.dead_letters import dead_letter_queue as dead_letter_queue
+from ..rabbitmq.dead_letters import QUORUM_LIMITS, SIZE_LIMIT, UNLIMITED_DELIVERIES, dead_letter_queue
 from ..rabbitmq.definitions import Binding, Definitions, Exchange, Policy, Queue, Rights, any_of, exactly
 from .arguments import Worker
 

@@ -6,9 +6,9 @@ from dataclasses import KW_ONLY, dataclass, field
 
 import pulumi
 
-from ..engine.checks import SettingsError, check_name
+from ..engine.checks import check_integer, check_name, check_strings, check_type
+from ..engine.errors import SettingsError
 from ..engine.inputs import InputMap, accepts_inputs, is_plain
-from ..engine.value_checks import check_integer, check_strings, check_type
 from ..kubernetes.resources import Resources
 from . import checks
 from .arguments import Container, Scale

@@ -12,10 +12,9 @@ from typing import Any
 import pulumi
 
 from .errors import SettingsError, warn_once
+from .resource_types import DEPLOYMENT
 from .rollback import REPLACED_IMAGES
 from .state import read_history
-
-_DEPLOYMENT = "kubernetes:apps/v1:Deployment"
 
 
 async def refuse_replaced_images(state: Mapping[str, Any]) -> None:
@@ -37,7 +36,7 @@ def list_own_image_keys(project: str) -> set[str]:
 
 def find_changed_images(resources: Iterable[Mapping[str, Any]], images: Mapping[str, str]) -> dict[str, str]:
     """Returns the images that the stack's Deployments do not name, or none if it has no Deployment yet."""
-    deployments = [resource.get("inputs") for resource in resources if resource.get("type") == _DEPLOYMENT]
+    deployments = [resource.get("inputs") for resource in resources if resource.get("type") == DEPLOYMENT]
     deployed = json.dumps(deployments)
     return {key: image for key, image in images.items() if deployments and image and f'"{image}"' not in deployed}
 

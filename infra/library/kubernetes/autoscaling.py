@@ -10,7 +10,7 @@ from pulumi_kubernetes.autoscaling import v2 as autoscaling
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from ..engine.inputs import InputMap
-from ..rabbitmq.objects import TIMEOUTS, wait_for
+from .conditions import TIMEOUTS, wait_for
 from .labels import metadata_of
 
 CALM_SECONDS = 300

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 import pulumi
 
 from ..engine.errors import hide_secrets
-from .api import ClusterReadError
-from .live import LiveCluster, Object
+from .api import ClusterReadError, Object
+from .live import LiveCluster
 from .ownership import Declared
 
 WATCHED_TYPES = frozenset(

@@ -7,7 +7,7 @@ from typing import Any, NoReturn
 import pulumi
 from pulumi.output import contains_unknowns
 
-from ..engine.checks import SettingsError
+from ..engine.errors import SettingsError
 from ..protection.lifting import allow_unprotecting
 from .children import adapt_child
 from .hooks import Inputs, create_before_update_hook

@@ -8,7 +8,8 @@ from typing import Any
 
 import pulumi
 
-from ..engine.checks import SettingsError, check_image, check_name, one_of
+from ..engine.checks import check_image, check_name, one_of
+from ..engine.errors import SettingsError
 from ..engine.inputs import InputList, accepts_inputs, is_plain
 from .default_manifests import DEFAULT_MANIFESTS
 from .flows import ANYWHERE, KUBE_DNS, DnsServers

@@ -16,8 +16,7 @@ from pulumi.output import contains_unknowns
 from ..engine.errors import warn_once
 from ..engine.program import has_engine
 from ..engine.versions import provider_always_upserts
-from .api import ApiServer, ClusterReadError
-from .api import Object as Object
+from .api import ApiServer, ClusterReadError, Object
 from .kubeconfig import list_ambient_files
 
 UPSERT_VARIABLE = "PULUMI_K8S_UPSERT_EXISTING_OBJECTS"

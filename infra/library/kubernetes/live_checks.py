@@ -15,6 +15,7 @@ from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 from ..engine.errors import log_refusal
 from ..engine.program import current_program, has_engine
 from ..engine.replaced_images import refuse_replaced_images
+from ..engine.resource_types import DEPLOYMENT
 from ..engine.state import export_resources
 from ..engine.versions import warn_if_pulumi_is_old
 from .broker_refusals import WATCHED_TYPES, warn_of_refusals
@@ -36,8 +37,7 @@ from .rollout_status import STATEFUL_KINDS
 from .shared import SHARED
 
 _NAMESPACE = "kubernetes:core/v1:Namespace"
-_DEPLOYMENT = "kubernetes:apps/v1:Deployment"
-_WORKLOADS = (_DEPLOYMENT, "kubernetes:apps/v1:StatefulSet")
+_WORKLOADS = (DEPLOYMENT, "kubernetes:apps/v1:StatefulSet")
 
 
 def with_live_checks(opts: pulumi.ResourceOptions | None) -> pulumi.ResourceOptions:
@@ -140,7 +140,7 @@ def _add_checks(resource: pulumi.ResourceTransformationArgs) -> pulumi.ResourceT
     if resource.type_ == _NAMESPACE:
         hooks.declared_namespaces.add(metadata.get("name", ""))
     is_shared = bool(get_annotation(metadata, SHARED))
-    is_deployment = resource.type_ == _DEPLOYMENT
+    is_deployment = resource.type_ == DEPLOYMENT
     is_ours = isinstance(given, ObjectMetaArgs) and is_labelled(given)
     names_owner = is_ours and not is_shared and metadata.get("namespace") not in hooks.declared_namespaces
     if names_owner:

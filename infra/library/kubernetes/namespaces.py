@@ -7,8 +7,7 @@ import pulumi
 from pulumi_kubernetes.core.v1 import Namespace
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from ..engine.checks import SettingsError
-from ..engine.errors import log_refusal
+from ..engine.errors import SettingsError, log_refusal
 from ..engine.inputs import derive
 from ..protection.lifting import allow_unprotecting
 from . import priority, shared

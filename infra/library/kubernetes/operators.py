@@ -17,10 +17,15 @@ from .cluster import Images, Operators
 from .exceptions import annotated
 from .live_checks import with_live_checks
 from .manifests import KubernetesObject, Manifest
-from .manifests import ManifestError as ManifestError
 from .probes import by_connection, by_http
-from .releases import WEBHOOK_CONFIGURATIONS, WEBHOOK_PORT_NAME, OperatorRelease, parse_release, volume_secret_name
-from .releases import WEBHOOK_PORT as WEBHOOK_PORT
+from .releases import (
+    WEBHOOK_CONFIGURATIONS,
+    WEBHOOK_PORT,
+    WEBHOOK_PORT_NAME,
+    OperatorRelease,
+    parse_release,
+    volume_secret_name,
+)
 from .resources import DISK, DISK_LIMIT, DISK_REQUEST
 from .security import container_context, pod_context
 

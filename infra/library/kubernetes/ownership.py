@@ -14,13 +14,13 @@ from typing import Any
 import grpc
 import pulumi
 
-from ..engine.checks import SettingsError
+from ..engine.errors import SettingsError
 from ..engine.program import has_engine
 from ..engine.rollback import UNRECORDED_VARIABLE
 from ..engine.state import decode_outputs, read_state
-from .api import ClusterReadError
+from .api import ClusterReadError, Object
 from .labels import PART_OF
-from .live import UPSERT_VARIABLE, LiveCluster, Object
+from .live import UPSERT_VARIABLE, LiveCluster
 from .shared import SHARED
 
 OWNER = "eco2.dev/owner"

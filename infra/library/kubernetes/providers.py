@@ -4,8 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 import pulumi
 
-from ..engine.checks import SettingsError
-from ..engine.errors import log_refusal
+from ..engine.errors import SettingsError, log_refusal
 from ..engine.program import InstalledOperators, current_program
 from .live import LiveCluster
 

@@ -7,7 +7,7 @@ from typing import Protocol
 import pulumi
 from pulumi_kubernetes.core.v1 import ResourceRequirementsArgs
 
-from ..engine.checks import SettingsError
+from ..engine.errors import SettingsError
 from ..engine.inputs import accepts_inputs, when_known
 
 DISK = "ephemeral-storage"

@@ -10,8 +10,8 @@ from contextlib import suppress
 
 import pulumi
 
-from .api import ALL_NAMESPACES, ClusterReadError
-from .live import LiveCluster, Object
+from .api import ALL_NAMESPACES, ClusterReadError, Object
+from .live import LiveCluster
 from .ownership import Declared, get_annotation
 from .pod_failures import POLL_SECONDS, RESOURCES, SCALE_UP_FIELDS, Cause, FailureDetector, Problem, list_problems
 from .rollout_status import format_delete_command, is_rolled_out, is_stalled, list_stateful_sets, list_unready_pods

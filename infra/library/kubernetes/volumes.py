@@ -16,6 +16,7 @@ from pulumi_kubernetes.meta.v1 import ObjectMetaPatchArgs
 
 from ..engine.inputs import derive
 from .changes import Change, describe_object, get_value_at_path
+from .cluster import Storage
 from .hooks import Inputs, create_before_update_hook
 from .resources import amount
 
@@ -30,6 +31,14 @@ CLAIM_SPECS = {
 REQUESTED = "eco2.dev/volume"
 _PATHS = {"size": "resources.requests.storage", "class": "storageClassName", "access": "accessModes[0]"}
 """The keys of the annotation, and their paths in a claim's spec."""
+
+
+def volume_claim(storage: Storage, size: pulumi.Input[str]) -> core.PersistentVolumeClaimSpecArgs:
+    return core.PersistentVolumeClaimSpecArgs(
+        access_modes=["ReadWriteOnce"],
+        storage_class_name=storage.storage_class or None,
+        resources=core.VolumeResourceRequirementsArgs(requests={"storage": size}),
+    )
 
 
 def request_annotation(

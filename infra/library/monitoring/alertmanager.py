@@ -17,7 +17,7 @@ from ..kubernetes.flows import Flow, pods_of
 from ..kubernetes.labels import labels, metadata_of, selector
 from ..kubernetes.resources import Resources, requirements
 from ..kubernetes.security import APP_UID, pod_context
-from ..stores.store import volume_claim
+from ..kubernetes.volumes import volume_claim
 from .objects import MonitoringObject
 from .prometheus import build_anti_affinity
 from .receivers import AlertReceivers

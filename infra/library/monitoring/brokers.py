@@ -7,12 +7,15 @@ import pulumi
 from ..engine.inputs import derive
 from ..kubernetes.cluster import Cluster
 from ..kubernetes.labels import selector
-from ..rabbitmq.cluster import METRICS_PORT_NAME
 from .panels import Panel, Unit
 from .per_component import ComponentMonitoring
 from .queries import build_job_selector
 from .rules import Alert, critical, warning
 from .targets import build_job_relabeling, endpoint
+
+BROKER_METRICS_PORT = 15692
+BROKER_METRICS_PORT_NAME = "prometheus"
+"""The name that the cluster operator gives this port in the brokers' Service."""
 
 CERTIFICATE_DAYS = 14
 _MEMORY_HIGH = 0.8
@@ -35,7 +38,7 @@ def watch_brokers(
     watch.declare_monitor(
         "brokers",
         selector(name, "rabbitmq"),
-        endpoint(METRICS_PORT_NAME) | {"relabelings": [build_job_relabeling(job)]},
+        endpoint(BROKER_METRICS_PORT_NAME) | {"relabelings": [build_job_relabeling(job)]},
     )
     waiting = "publishers and consumers wait"
     watch.declare_alerts(

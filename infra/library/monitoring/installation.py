@@ -7,7 +7,8 @@ from typing import cast
 import pulumi
 
 from ...config.cluster import cluster_from_config
-from ..engine.checks import SettingsError, at_least, check_name
+from ..engine.checks import at_least, check_name
+from ..engine.errors import SettingsError
 from ..engine.inputs import InputList, accepts_inputs, derive, is_plain, validated
 from ..engine.renames import choose_object_name
 from ..kubernetes import priority
@@ -21,8 +22,8 @@ from ..kubernetes.operators import Operator
 from ..kubernetes.probes import METRICS
 from ..kubernetes.production import warn_about_missing_receivers
 from ..kubernetes.resources import Resources, check_quantity
-from ..rabbitmq.cluster import METRICS_PORT
 from . import alertmanager
+from .brokers import BROKER_METRICS_PORT
 from .operator import operator_args
 from .prometheus import PORT, Prometheus, PrometheusArgs, PrometheusSettings
 from .receivers import AlertReceivers
@@ -163,7 +164,7 @@ def _list_egress_flows(namespace: str, cluster: Cluster, metrics_ports: InputLis
     """Returns the outgoing flows. Each scrape target allows the incoming side itself."""
     server = pods_of(namespace, PROMETHEUS, PROMETHEUS)
     operator = Pods(namespace, OPERATOR, (("app.kubernetes.io/name", OPERATOR),))
-    always = (METRICS_PORT, cast(int, METRICS.number), POSTGRES_METRICS_PORT, FLOWER_PORT)
+    always = (BROKER_METRICS_PORT, cast(int, METRICS.number), POSTGRES_METRICS_PORT, FLOWER_PORT)
     return (
         Flow(server, EVERY_NAMESPACE, derive(lambda ports: tuple(sorted({*always, *ports})), metrics_ports)),
         *(Flow(client, Addresses(cluster.api_cidrs), cluster.api_ports) for client in (server, operator)),

@@ -26,7 +26,7 @@ from ..kubernetes.labels import labels, metadata_of, selector
 from ..kubernetes.placement import off_nodes, one_per_node
 from ..kubernetes.resources import Resources, amount, requirements
 from ..kubernetes.security import APP_UID, pod_context
-from ..stores.store import volume_claim
+from ..kubernetes.volumes import volume_claim
 from .objects import MonitoringObject, found_by
 from .targets import ALERTMANAGER, INTERVAL_SECONDS, PROMETHEUS
 from .versions import ASSUMED_PROMETHEUS, choose_version

@@ -10,7 +10,7 @@ import pulumi
 
 from ..engine.inputs import derive
 from ..kubernetes.labels import selector
-from ..rabbitmq.cluster import METRICS_PORT_NAME
+from .brokers import BROKER_METRICS_PORT_NAME
 from .held_dead_letters import build_held_alert
 from .panels import Panel, Unit
 from .per_component import ComponentMonitoring
@@ -72,7 +72,7 @@ class WatchedQueues:
         """Returns an endpoint that uses the pods' port, because a TLS broker's Service may list only the TLS port."""
         needs_bytes = self.capacities or self.may_delay
         families = (*QUEUE_FAMILIES, "queue_delivery_metrics", *(["queue_metrics"] if needs_bytes else []))
-        page = endpoint(METRICS_PORT_NAME) | per_queue_endpoint(vhost, families)
+        page = endpoint(BROKER_METRICS_PORT_NAME) | per_queue_endpoint(vhost, families)
         page["targetPort"] = page.pop("port")
         kept = "|".join((*map(re.escape, self.names), *self.patterns))
         return page | {

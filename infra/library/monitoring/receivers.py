@@ -11,7 +11,8 @@ from urllib.parse import urlsplit
 
 import pulumi
 
-from ..engine.checks import SettingsError, check_name
+from ..engine.checks import check_name
+from ..engine.errors import SettingsError
 from ..engine.inputs import InputList, accepts_inputs, derive, reshape
 from ..kubernetes.cluster import are_all_valid, is_cidr, is_port
 from ..kubernetes.flows import INTERNET, Addresses, Namespace

@@ -7,8 +7,8 @@ from urllib.parse import urlsplit
 
 import pulumi
 
-from ..engine.checks import SettingsError, at_least, check_name
-from ..engine.errors import warn_once
+from ..engine.checks import at_least, check_name
+from ..engine.errors import SettingsError, warn_once
 from ..engine.inputs import InputList, accepts_inputs, is_plain, when_known
 from ..kubernetes.cluster import are_all_valid, is_cidr
 from ..kubernetes.flows import ANYWHERE

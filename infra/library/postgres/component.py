@@ -9,7 +9,8 @@ from pulumi_kubernetes.apiextensions import CustomResource
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from ...config.cluster import cluster_from_config
-from ..engine.checks import SettingsError, as_tuple, check_name
+from ..engine.checks import as_tuple, check_name
+from ..engine.errors import SettingsError
 from ..engine.inputs import InputMap, accepts_inputs, derive, validated
 from ..engine.renames import choose_object_name
 from ..kubernetes import priority

@@ -8,7 +8,7 @@ import pulumi
 from ..engine.inputs import derive
 from ..kubernetes.cluster import Cluster
 from ..kubernetes.flows import EVERY_NAMESPACE, SERVICE_HOST, Addresses, Flow, Namespace, Peer, Pods
-from ..kubernetes.operators import WEBHOOK_PORT
+from ..kubernetes.releases import WEBHOOK_PORT
 from ..kubernetes.shared import POSTGRES_NAMESPACE
 from .backups import Bucket
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import pulumi
 
-from ..engine.checks import SettingsError
+from ..engine.errors import SettingsError
 from ..engine.inputs import InputMap, accepts_inputs, derive, is_plain
 from ..kubernetes.cluster import Cluster
 from ..kubernetes.placement import HOSTNAME, ZONE, off_nodes

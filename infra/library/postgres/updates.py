@@ -2,7 +2,7 @@
 
 from pulumi.output import contains_unknowns
 
-from ..engine.checks import SettingsError
+from ..engine.errors import SettingsError
 from ..kubernetes.changes import Change, describe_object
 from ..kubernetes.hooks import Inputs
 from .spec import get_restore_source

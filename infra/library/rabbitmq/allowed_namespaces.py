@@ -15,8 +15,8 @@ from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 from ..engine.errors import SettingsError, hide_secrets, log_refusal
 from ..engine.program import ProgramProgress, current_program, has_engine
 from ..engine.state import decode_outputs, read_state
-from ..kubernetes.api import ALL_NAMESPACES, ClusterReadError
-from ..kubernetes.live import LiveCluster, Object
+from ..kubernetes.api import ALL_NAMESPACES, ClusterReadError, Object
+from ..kubernetes.live import LiveCluster
 from ..kubernetes.ownership import get_annotation
 from ..kubernetes.providers import provider_of
 

@@ -7,19 +7,22 @@ import pulumi
 from pulumi_kubernetes.core.v1 import AffinityArgs, ProbeArgs, TCPSocketActionArgs
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from ..engine.checks import SettingsError, at_least, check_certificates
+from ..engine.checks import at_least, check_certificates
+from ..engine.errors import SettingsError
 from ..engine.inputs import InputList, accepts_inputs, derive, is_plain, merge_maps, reshape, validated, when_known
 from ..kubernetes.changes import Change, describe_object
 from ..kubernetes.cluster import Images, Storage
+from ..kubernetes.conditions import TIMEOUTS
 from ..kubernetes.disruption import one_at_a_time
 from ..kubernetes.hooks import Inputs, create_before_update_hook
 from ..kubernetes.labels import labels, selector
 from ..kubernetes.placement import on_nodes, one_per_node, tolerations
 from ..kubernetes.resources import amount, quantity, requirements, resources_of
 from ..kubernetes.security import container_context, pod_context
+from ..monitoring.brokers import BROKER_METRICS_PORT, BROKER_METRICS_PORT_NAME
 from .allowed_namespaces import ANNOTATION
 from .config_file import format_config
-from .objects import TIMEOUTS, RabbitmqObject
+from .objects import RabbitmqObject
 from .route_refresh import build_timer_variables
 from .versions import find_rolling_upgrade_risk, find_upgrade_problem, image_version
 
@@ -29,9 +32,6 @@ AMQP_PORT = 5672
 AMQPS_PORT = 5671
 """AMQP over TLS."""
 MANAGEMENT_PORT = 15672
-METRICS_PORT = 15692
-METRICS_PORT_NAME = "prometheus"
-"""The name that the cluster operator gives this port in the brokers' Service."""
 
 NEEDED_PLUGINS = ("rabbitmq_prometheus", "rabbitmq_management")
 PLUGINS = (*NEEDED_PLUGINS, "rabbitmq_shovel")
@@ -257,7 +257,12 @@ def cluster_spec(name: str, args: BrokerArgs) -> dict[str, Any]:
 
 def metrics_in_plain() -> dict[str, Any]:
     """Returns a Service override that adds the plain metrics port. With TLS, the operator lists only the TLS one."""
-    port = {"name": METRICS_PORT_NAME, "protocol": "TCP", "port": METRICS_PORT, "targetPort": METRICS_PORT}
+    port = {
+        "name": BROKER_METRICS_PORT_NAME,
+        "protocol": "TCP",
+        "port": BROKER_METRICS_PORT,
+        "targetPort": BROKER_METRICS_PORT,
+    }
     return {"ports": [port]}
 
 

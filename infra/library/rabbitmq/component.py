@@ -7,7 +7,8 @@ import pulumi
 from pulumi_kubernetes.networking.v1 import NetworkPolicy
 
 from ...config.cluster import cluster_from_config
-from ..engine.checks import SettingsError, as_tuple, check_certificates, check_name, without_mark
+from ..engine.checks import as_tuple, check_certificates, check_name, without_mark
+from ..engine.errors import SettingsError
 from ..engine.inputs import InputList, accepts_inputs, derive, is_plain, validated, when_known
 from ..engine.program import current_program
 from ..engine.renames import choose_object_name
@@ -26,19 +27,10 @@ from ..kubernetes.production import warn_if_unmonitored
 from ..kubernetes.providers import has_operators, install_once, on_cluster_of, provider_of
 from ..kubernetes.releases import parse_version
 from ..kubernetes.resources import Resources
-from ..monitoring.brokers import watch_brokers
+from ..monitoring.brokers import BROKER_METRICS_PORT, watch_brokers
 from . import flows
 from .allowed_namespaces import ALL, ClientNamespaces, check_existing_broker
-from .cluster import (
-    AMQP_PORT,
-    AMQPS_PORT,
-    MANAGEMENT_PORT,
-    METRICS_PORT,
-    NEEDED_PLUGINS,
-    Broker,
-    BrokerArgs,
-    BrokerSettings,
-)
+from .cluster import AMQP_PORT, AMQPS_PORT, MANAGEMENT_PORT, NEEDED_PLUGINS, Broker, BrokerArgs, BrokerSettings
 from .operators import ClusterReference, load_releases
 from .ready import Ready
 from .routing_check import current_routing_check
@@ -323,7 +315,7 @@ class RabbitMQ(pulumi.ComponentResource):
                 yield from flows.from_cluster_operator(releases, brokers)
             yield flows.TO_OTHER_BROKERS
         if self.cluster.prometheus_namespace:
-            yield Flow(Namespace(self.cluster.prometheus_namespace), self.pods, (METRICS_PORT,))
+            yield Flow(Namespace(self.cluster.prometheus_namespace), self.pods, (BROKER_METRICS_PORT,))
 
     def _child_options(self, needed: Sequence[pulumi.Resource]) -> pulumi.ResourceOptions:
         return pulumi.ResourceOptions(parent=self, depends_on=list(needed))

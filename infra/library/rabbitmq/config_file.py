@@ -3,7 +3,8 @@
 import re
 from collections.abc import Iterator, Mapping
 
-from ..engine.checks import SettingsError, without_mark
+from ..engine.checks import without_mark
+from ..engine.errors import SettingsError
 
 _SETTING = re.compile(r"([^\s=]+)\s*=\s*(\S.*)")
 

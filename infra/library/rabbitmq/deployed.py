@@ -13,8 +13,8 @@ import grpc
 from ..engine.errors import hide_secrets, warn_once
 from ..engine.program import current_program, has_engine
 from ..engine.state import decode_outputs, export_resources, read_state
-from ..kubernetes.api import ClusterReadError
-from ..kubernetes.live import LiveCluster, Object
+from ..kubernetes.api import ClusterReadError, Object
+from ..kubernetes.live import LiveCluster
 from ..kubernetes.ownership import Declared, get_annotation
 from ..kubernetes.shared import SHARED
 from .identity import TYPES, Identity, identify

@@ -6,7 +6,6 @@ import pulumi
 
 from ..kubernetes.cluster import Cluster
 from ..kubernetes.flows import EVERY_NAMESPACE, Addresses, Flow, Namespace, Peer, Pods
-from ..kubernetes.operators import WEBHOOK_PORT as WEBHOOK_PORT
 from ..kubernetes.shared import RABBITMQ_NAMESPACE
 from .cluster import COMPONENT, MANAGEMENT_PORT
 from .operators import DEFAULT_RELEASES, OperatorReleases

@@ -1,6 +1,5 @@
 """Custom resources of the group rabbitmq.com, whose status reports when an operator has applied them."""
 
-import json
 from collections.abc import Mapping
 from typing import Any
 
@@ -9,11 +8,9 @@ from pulumi_kubernetes.apiextensions import CustomResource
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from ..engine.inputs import InputMap, merge_maps
+from ..kubernetes.conditions import TIMEOUTS, wait_for
 
 API_VERSION = "rabbitmq.com/v1beta1"
-
-TIMEOUTS = pulumi.CustomTimeouts(create="10m", update="10m", delete="10m")
-"""The default limit on a wait for an operator."""
 
 
 class RabbitmqObject(CustomResource):
@@ -47,9 +44,3 @@ class RabbitmqObject(CustomResource):
             spec=spec,
             opts=pulumi.ResourceOptions.merge(pulumi.ResourceOptions(custom_timeouts=TIMEOUTS), opts),
         )
-
-
-def wait_for(conditions: tuple[str, ...]) -> str:
-    """Returns the value for ``pulumi.com/waitFor``: one condition as a string, or several as a JSON list."""
-    wanted = [f"condition={condition}" for condition in conditions]
-    return wanted[0] if len(wanted) == 1 else json.dumps(wanted)

@@ -6,8 +6,8 @@ from difflib import get_close_matches
 
 import pulumi
 
+from ..engine.checks import check_strings, check_type
 from ..engine.errors import SettingsError
-from ..engine.value_checks import check_strings, check_type
 from .checks import list_usable_exchanges
 from .definitions import Definitions, Rights, any_of
 from .queue_defaults import retry_queue

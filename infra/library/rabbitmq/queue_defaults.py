@@ -11,9 +11,9 @@ import pulumi
 
 from eco2._routing.series import NEWEST
 
+from ..engine.checks import check_integer, check_strings, check_type, parse_duration
 from ..engine.errors import SettingsError, warn_once
 from ..engine.inputs import derive, when_known
-from ..engine.value_checks import check_integer, check_strings, check_type, parse_duration
 from .checks import check_policy, check_queue
 from .dead_letters import QUORUM_LIMITS, SIZE_LIMIT, UNLIMITED_DELIVERIES, dead_letter_queue
 from .definitions import Binding, Definitions, Exchange, Policy, Queue, exactly

@@ -2,9 +2,9 @@
 
 import pulumi
 
+from ..engine.checks import parse_duration
 from ..engine.errors import SettingsError, warn_once
 from ..engine.inputs import derive, when_known
-from ..engine.value_checks import parse_duration
 from .definitions import Queue
 from .versions import Version
 

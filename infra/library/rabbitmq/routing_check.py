@@ -23,10 +23,10 @@ from eco2._routing.series import NEWEST, PERMIT_KEYS, TRANSIENT_QUEUES, to_serie
 from eco2._routing.versions import image_version
 from eco2._routing.vhost import VhostModel
 
+from ..engine.checks import check_strings
 from ..engine.errors import SettingsError, hide_secrets, log_refusal
 from ..engine.inputs import is_plain
 from ..engine.program import ProgramProgress, current_program
-from ..engine.value_checks import check_strings
 from .cluster import BrokerArgs
 from .definitions import Binding, Definitions, Exchange, Policy, Queue
 from .model import convert_object

@@ -8,7 +8,7 @@ from typing import Any
 
 import pulumi
 
-from ..engine.checks import SettingsError
+from ..engine.errors import SettingsError
 from ..engine.inputs import InputMap, derive, is_plain, merge_maps, validated
 from ..kubernetes.changes import Change, describe_object, get_value_at_path, with_fixed_location
 from ..kubernetes.children import name_child

@@ -8,7 +8,7 @@ import pulumi
 from pulumi_kubernetes.core.v1 import Secret
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from ..engine.checks import SettingsError
+from ..engine.errors import SettingsError
 from ..engine.inputs import derive
 from ..kubernetes.credentials import FINGERPRINT, fingerprint, secret
 from ..kubernetes.labels import input_labels

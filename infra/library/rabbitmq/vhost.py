@@ -8,18 +8,16 @@ import pulumi
 
 from eco2._routing.mistakes import describe_mistakes
 
-from ..engine.checks import SettingsError, check_name, one_of
-from ..engine.errors import warn_once
+from ..engine.checks import check_integer, check_labels, check_name, check_strings, check_type, one_of
+from ..engine.errors import SettingsError, warn_once
 from ..engine.inputs import accepts_inputs, derive, validated
 from ..engine.renames import choose_object_name
-from ..engine.value_checks import check_integer, check_labels, check_strings, check_type
 from ..kubernetes.changes import with_fixed_location
 from ..kubernetes.flows import Pods
 from ..kubernetes.providers import on_cluster_of
 from ..monitoring.per_component import ComponentMonitoring
 from ..monitoring.queues import WatchedQueues
-from .clients import ClientPlan
-from .clients import VhostClient as VhostClient
+from .clients import ClientPlan, VhostClient
 from .component import ExistingRabbitMQ, RabbitMQ
 from .definitions import Binding, Definitions, Exchange, Policy, Queue
 from .definitions_file import ImportedFile, read_definitions

@@ -5,7 +5,8 @@ from collections.abc import Iterator, Sequence
 import pulumi
 
 from ...config.cluster import cluster_from_config
-from ..engine.checks import PASSWORD, SettingsError, as_tuple, check_name
+from ..engine.checks import PASSWORD, as_tuple, check_name
+from ..engine.errors import SettingsError
 from ..engine.inputs import accepts_inputs, derive, validated, when_known
 from ..engine.renames import choose_object_name
 from ..kubernetes import priority

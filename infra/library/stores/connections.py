@@ -8,7 +8,7 @@ from urllib.parse import quote
 import pulumi
 from pulumi_kubernetes.networking.v1 import NetworkPolicy
 
-from ..engine.checks import SettingsError
+from ..engine.errors import SettingsError
 from ..engine.inputs import accepts_inputs, derive
 from ..kubernetes.children import name_child
 from ..kubernetes.flows import Flow, Peer, Pods

@@ -9,7 +9,7 @@ from pulumi_kubernetes.apps import v1 as apps
 from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.meta.v1 import LabelSelectorArgs, ObjectMetaArgs
 
-from ..kubernetes import volumes as volume_checks
+from ..kubernetes import volumes
 from ..kubernetes.changes import get_value_at_path
 from ..kubernetes.cluster import Images, Storage
 from ..kubernetes.credentials import FINGERPRINT, fingerprint, secret
@@ -85,20 +85,18 @@ def declare_stateful_set(
     name: str, store: str, args: StoreArgs, server: Server, spec: apps.StatefulSetSpecArgs, opts: pulumi.ResourceOptions
 ) -> apps.StatefulSet:
     """Declares a StatefulSet of the store named ``store``. Its volumes can grow."""
-    requested = volume_checks.request_annotation(server.storage, args.storage.storage_class)
+    requested = volumes.request_annotation(server.storage, args.storage.storage_class)
     stateful_set = apps.StatefulSet(
         name,
         metadata=metadata_of(name, args.namespace, store, server.component, requested),
         spec=spec,
-        opts=volume_checks.options_with_volume_checks(
-            volume_checks.STATEFUL_SET, opts, protect=args.storage.protect_data
-        ),
+        opts=volumes.options_with_volume_checks(volumes.STATEFUL_SET, opts, protect=args.storage.protect_data),
     )
     template_size = stateful_set.spec.apply(
         lambda deployed: get_value_at_path(deployed, "volume_claim_templates[0].spec.resources.requests.storage")
     )
     claims = [f"data-{name}-{index}" for index in range(cast(int, spec.replicas))]
-    volume_checks.expand_claims(stateful_set, template_size, server.storage, args.namespace, claims)
+    volumes.expand_claims(stateful_set, template_size, server.storage, args.namespace, claims)
     return stateful_set
 
 
@@ -119,7 +117,7 @@ def stateful_set_spec(
     pod_labels = selector(name, server.component)
     # Files and password are read at the start only.
     read_at_start = fingerprint(*server.files.values(), server.password)
-    claim = volume_claim(args.storage, server.storage)
+    claim = volumes.volume_claim(args.storage, server.storage)
     return apps.StatefulSetSpecArgs(
         service_name=headless,
         replicas=1,
@@ -131,14 +129,6 @@ def stateful_set_spec(
         volume_claim_templates=[
             core.PersistentVolumeClaimArgs(metadata=ObjectMetaArgs(name="data", labels=pod_labels), spec=claim)
         ],
-    )
-
-
-def volume_claim(storage: Storage, size: pulumi.Input[str]) -> core.PersistentVolumeClaimSpecArgs:
-    return core.PersistentVolumeClaimSpecArgs(
-        access_modes=["ReadWriteOnce"],
-        storage_class_name=storage.storage_class or None,
-        resources=core.VolumeResourceRequirementsArgs(requests={"storage": size}),
     )
 
 

@@ -8,7 +8,7 @@ import pulumi
 from packaging.version import Version
 
 from ...config.settings import Settings
-from ...library.engine.checks import SettingsError
+from ...library.engine.errors import SettingsError
 from ..postgres.postgres_config import DATABASE
 
 _OLDEST_SDK = Version("7.51.1")

@@ -6,7 +6,7 @@ import pulumi
 from pulumi_aws import ec2, eks
 
 from ...config.aws import Aws
-from ...library.engine.checks import SettingsError
+from ...library.engine.errors import SettingsError
 from ...library.kubernetes.placement import DOMAIN
 from .iam import MANAGED, TAGS, service_role, trust
 

@@ -10,7 +10,7 @@ from pulumi_aws.rds import Instance, ParameterGroup, ParameterGroupParameterArgs
 from ...config.aws import Aws
 from ...config.checks import check_store_password
 from ...config.settings import Postgres
-from ...library.engine.checks import SettingsError
+from ...library.engine.errors import SettingsError
 from ...library.kubernetes.changes import Change
 from ...library.kubernetes.hooks import Inputs, create_before_update_hook
 from ...library.kubernetes.resources import amount

@@ -14,12 +14,12 @@ from ...config.cluster import Storage
 from ...config.kafka import Kafka as KafkaSettings
 from ...library.kubernetes import priority
 from ...library.kubernetes.changes import Change, describe_object
+from ...library.kubernetes.conditions import TIMEOUTS, wait_for
 from ...library.kubernetes.hooks import Inputs, create_before_update_hook
 from ...library.kubernetes.labels import labels
 from ...library.kubernetes.placement import one_per_node
 from ...library.kubernetes.resources import Resources, requirements
 from ...library.kubernetes.security import container_context, pod_context
-from ...library.rabbitmq.objects import TIMEOUTS, wait_for
 
 API_VERSION = "kafka.strimzi.io/v1"
 CLUSTER_LABEL = "strimzi.io/cluster"

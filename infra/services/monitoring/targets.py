@@ -11,6 +11,7 @@ from ...library.kubernetes.labels import selector
 from ...library.kubernetes.operators import CLUSTER_OPERATOR_PORT as CLUSTER_OPERATOR_PORT
 from ...library.kubernetes.operators import TOPOLOGY_OPERATOR_PORT as TOPOLOGY_OPERATOR_PORT
 from ...library.kubernetes.probes import METRICS
+from ...library.monitoring.brokers import BROKER_METRICS_PORT_NAME
 from ...library.monitoring.objects import RELEASE
 from ...library.monitoring.targets import (
     OPERATOR,
@@ -23,7 +24,6 @@ from ...library.monitoring.targets import (
     endpoint,
     per_queue_endpoint,
 )
-from ...library.rabbitmq.cluster import METRICS_PORT_NAME
 from ...library.rabbitmq.operators import DEFAULT_RELEASES, OperatorReleases
 from ...library.stores import redis
 from .. import builtin_model as model_server
@@ -135,4 +135,4 @@ class Targets(pulumi.ComponentResource):
 def broker_endpoints() -> list[dict[str, Any]]:
     """Returns two endpoints on one port. The second has its own ``job``, so that their ``up`` series differ."""
     queues = per_queue_endpoint(topology.VHOST) | {"relabelings": [build_job_relabeling(BROKER_QUEUES)]}
-    return [endpoint(METRICS_PORT_NAME), {**endpoint(METRICS_PORT_NAME), **queues}]
+    return [endpoint(BROKER_METRICS_PORT_NAME), {**endpoint(BROKER_METRICS_PORT_NAME), **queues}]

@@ -9,7 +9,7 @@ from typing import Any
 import pulumi
 
 from ...config.settings import Settings
-from ...library.engine.checks import SettingsError
+from ...library.engine.errors import SettingsError
 from ...library.kubernetes.hooks import Inputs, create_before_update_hook
 from .. import namespaces
 

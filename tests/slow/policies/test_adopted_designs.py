@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from eco2 import RabbitMQ, Vhost
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from policies.resources import Resource, Stack
 from policies.topology.vhosts import read_topologies
 from tests.common.policies.pack import as_stack, changed

@@ -13,7 +13,8 @@ from eco2._cli import launcher_warnings
 from eco2._cli.release.outcome import announce
 from eco2._cli.stack import CELERY_APP
 from eco2._engine.kubectl import Forbidden, Object
-from eco2._engine.state import DEPLOYMENT, State
+from eco2._engine.state import State
+from infra.library.engine.resource_types import DEPLOYMENT
 from infra.library.kubernetes.labels import labels
 from tests.common.cli.clusters import READY, k8s_object
 from tests.common.servers import LocalServer, QuietServer

@@ -12,7 +12,7 @@ import yaml
 from eco2 import AlertReceivers, Monitoring
 
 from infra.config import settings
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.flows import INTERNET
 from tests.common.infra import variants
 from tests.common.recording import Recording, record

@@ -25,7 +25,7 @@ from eco2 import (
 from pulumi_kubernetes.core import v1 as core
 
 from infra.library.celery.hook import IMPORT_FOLDERS
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from tests.common.infra.celery_app import app, existing_broker, secret_values
 from tests.common.infra.whole_app import (
     DEPLOYMENTS,

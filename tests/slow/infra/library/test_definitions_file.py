@@ -5,7 +5,7 @@ from pathlib import Path
 
 from hypothesis import given, settings
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.rabbitmq.model import draw_topology
 from tests.common.documents import replace_one_value
 from tests.common.infra.definitions_file import TEXT, read

@@ -11,7 +11,7 @@ import pulumi
 import pytest
 from pulumi import Output
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from tests.certificates import Authority
 from tests.common.infra.input_examples import EXAMPLES, MARK, plain_app
 from tests.common.recording import Recording, record

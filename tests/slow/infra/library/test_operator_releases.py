@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.cluster import Cluster, Images, Operators
 from infra.library.kubernetes.manifests import ManifestError, digest
 from infra.library.kubernetes.operators import WEBHOOK_KINDS, adapted, topology_operator_args

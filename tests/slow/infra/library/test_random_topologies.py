@@ -13,7 +13,7 @@ from eco2._routing.acceptance import identify
 from eco2._routing.findings import list_problems
 from eco2._routing.settings import CLASSIC, QUORUM
 from eco2._routing.vhost import VhostModel
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from tests.common.recording import record
 from tests.containers.support.fixes import follow_fixes
 from tests.containers.support.random_topologies import drop_refused, generate_objects

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from infra.config import settings
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.manifests import pin
 from infra.services.postgres import guards
 from tests.common.infra import variants

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from infra.config import settings
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from tests.common.infra import variants
 from tests.common.infra.api_service import (
     ARN,

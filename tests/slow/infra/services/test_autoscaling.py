@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from app import topology
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from tests.common.infra import variants
 from tests.common.infra.network import peers_and_ports
 from tests.common.infra.settings import load

@@ -8,7 +8,7 @@ import pytest
 from infra.config import settings
 from infra.config.keys import defaults
 from infra.config.services import Model
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.flows import Addresses, Flow
 from infra.services.flows import SCAN_WORKER, flows
 from tests.common.infra.services import BUILTIN, IMAGE, NO_KEY

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from infra.config import settings
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from tests.certificates import Authority
 from tests.common.infra import variants
 from tests.common.policies.pack import as_stack, violations_by_rule

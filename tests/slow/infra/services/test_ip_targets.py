@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from tests.common.infra import variants
 from tests.common.infra.api_service import AWS, OFFICE, PRIVATE, aws_annotations, exposure, service
 from tests.common.recording import Recording

@@ -7,7 +7,7 @@ import pytest
 
 from app import topology
 from app.settings import EventsWorkerSettings, OutboxSettings
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.services.broker import after
 from tests.common.infra import variants
 from tests.common.recording import RecordedResource, Recording, record

@@ -8,7 +8,7 @@ from app import topology
 from app.definitions import build_broker_definitions
 from app.topology_model import model_timeout
 from infra.config import settings
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.flows import INTERNET
 from infra.library.rabbitmq.cluster import CONSUMER_TIMEOUT_MS
 from infra.services import builtin_model

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from tests.certificates import Authority
 from tests.common.infra.network import peers_and_ports
 from tests.common.infra.rabbitmq import broker_config

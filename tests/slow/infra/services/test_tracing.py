@@ -2,7 +2,7 @@
 
 import pytest
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.flows import Addresses, Namespace, Pods
 from infra.services.flows import TRACED
 from tests.common.infra import variants

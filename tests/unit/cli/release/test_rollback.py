@@ -9,8 +9,9 @@ from eco2._cli.release.live_images import find_live_objects
 from eco2._cli.release.rollouts import wait_until_ready
 from eco2._engine.history import Update
 from eco2._engine.recovery import recover
-from eco2._engine.state import DEPLOYMENT, JOB, State
+from eco2._engine.state import State
 from eco2._engine.update import UpdateFailed
+from infra.library.engine.resource_types import DEPLOYMENT, JOB
 from infra.library.kubernetes.shared import SHARED
 
 

@@ -9,7 +9,7 @@ import pytest
 from app.gateway.hosts import Hosts
 from infra.config import exposure, settings
 from infra.config.gateway import Gateway
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from tests.common.infra.api_service import ARN, AWS, BALANCED, INTERNAL, OFFICE, OPEN, WITHOUT_AWS
 from tests.common.infra.gateway import ISSUER
 from tests.common.recording import Recording, record

@@ -11,7 +11,7 @@ from infra.config import keys, settings
 from infra.config.page import COMMON, PAGE, page
 from infra.config.services import check_webhook_secret
 from infra.config.settings import config_keys
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from tests.common.infra.settings import load
 from tests.common.recording import Recording, record
 from tests.common.stacks import ROOT, read_config, stack_config

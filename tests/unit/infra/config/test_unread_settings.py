@@ -7,7 +7,7 @@ import pytest
 import yaml
 from eco2 import cluster_from_config
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from tests.common.recording import record
 
 Run = Callable[..., None]

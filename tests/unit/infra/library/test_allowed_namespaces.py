@@ -9,7 +9,7 @@ import pytest
 from eco2 import RabbitMQ
 from google.protobuf.struct_pb2 import Struct
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.api import ClusterReadError
 from infra.library.kubernetes.live import LiveCluster
 from infra.library.rabbitmq import allowed_namespaces

@@ -19,7 +19,8 @@ from hypothesis import strategies as st
 from pulumi_kubernetes.core import v1 as core
 
 from infra.library.celery import processes, vhost
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
+from infra.library.rabbitmq.dead_letters import dead_letter_queue
 from tests.certificates import Authority
 from tests.common.infra.celery_app import IMAGE, NAME, app, existing_broker, secret_values
 from tests.common.recording import Recording, record
@@ -75,7 +76,7 @@ def test_celery_app_needs_only_image_and_app_name() -> None:
     assert [deployment.metadata["name"] for deployment in stack.of_kind("Deployment")] == ["shop-worker-default"]
     assert stack.one("Namespace", "shop")
     queues = {queue.spec["name"]: queue.spec["type"] for queue in stack.of_kind("Queue")}
-    assert queues == dict.fromkeys(["celery", *map(vhost.dead_letter_queue, ("celery", "unrouted"))], "quorum")
+    assert queues == dict.fromkeys(["celery", *map(dead_letter_queue, ("celery", "unrouted"))], "quorum")
     assert secret_values(stack.one("Secret", "shop-worker-default")).keys() == {
         "CELERY_BROKER_URL",
         "ECO2_CELERY_SETTINGS",
@@ -91,7 +92,7 @@ def test_grace_period_and_consumer_timeout_exceed_longest_task() -> None:
     assert policy(shared, "celery")["consumer-timeout"] == (3 * 60 + 5) * 60_000
 
 
-@pytest.mark.parametrize("queue", [vhost.dead_letter_queue(name) for name in ("celery", vhost.UNROUTED)])
+@pytest.mark.parametrize("queue", [dead_letter_queue(name) for name in ("celery", vhost.UNROUTED)])
 def test_dead_letters_expire_only_on_request(queue: str) -> None:
     limits = {"delivery-limit": -1, "max-length-bytes": 256 * 2**20, "overflow": "reject-publish"}
     assert policy(shop(), queue) == limits

@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock, Mock
 import pulumi
 import pytest
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes import cluster_identity
 from infra.library.kubernetes.api import ClusterReadError, MissingContextError
 from infra.library.kubernetes.live import LiveCluster

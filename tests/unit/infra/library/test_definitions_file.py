@@ -8,7 +8,7 @@ import pytest
 from eco2 import Cluster, RabbitMQ, Vhost
 
 from eco2._routing.files import LARGEST_MIB
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.rabbitmq.definitions_file import read_definitions
 from tests.common.infra.definitions_file import SAMPLE, TEXT, file, read
 from tests.common.policies.pack import as_stack

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from eco2 import Monitoring, RabbitMQ, Resources
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from tests.common.recording import Recording, record
 from tests.common.stacks import PINNED, UNSET
 

@@ -10,7 +10,7 @@ import pytest
 from google.protobuf.struct_pb2 import Struct
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.engine.rollback import UNRECORDED_VARIABLE
 from infra.library.kubernetes import ownership
 from infra.library.kubernetes.api import ClusterReadError

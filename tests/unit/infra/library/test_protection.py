@@ -4,7 +4,7 @@ import pulumi
 import pytest
 from eco2 import CeleryApp, Exchange, PostgreSQL, Queue, RabbitMQ, Redis, SharedVolume, Vhost, Worker
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.protection.lifting import UNPROTECTED
 from tests.common.recording import Recording, record
 from tests.common.stacks import PINNED

@@ -7,7 +7,7 @@ import pulumi
 import pytest
 from eco2 import Binding, Exchange, Queue, RabbitMQ, Vhost
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.rabbitmq.definitions import Rights
 from infra.library.rabbitmq.operators import ClusterReference
 from infra.library.rabbitmq.users import User, UserArgs

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from eco2 import Cluster, Operators, RabbitMQ, Resources
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.manifests import ManifestError
 from tests.certificates import Authority
 from tests.common.infra.rabbitmq import allowed_ingress, app

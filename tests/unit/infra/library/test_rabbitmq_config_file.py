@@ -5,7 +5,7 @@ from random import Random
 import pytest
 from eco2 import RabbitMQ
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.rabbitmq.config_file import format_config
 from tests.common.recording import record
 from tests.common.stacks import PINNED

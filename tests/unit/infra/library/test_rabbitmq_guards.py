@@ -8,7 +8,7 @@ import pytest
 from eco2 import Exchange, Queue, RabbitMQ, Vhost
 from pulumi.output import UNKNOWN
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.changes import Change
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.topology import Topology, TopologyArgs

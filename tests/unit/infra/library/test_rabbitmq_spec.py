@@ -8,7 +8,7 @@ import pytest
 from eco2 import Cluster, RabbitMQ, Resources
 
 from infra.config.settings import load
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.cluster import Images
 from infra.library.kubernetes.manifests import digest
 from infra.library.rabbitmq.cluster import amqp_port

@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.rabbitmq.cluster import check_update
 from infra.library.rabbitmq.versions import find_upgrade_problem, image_version
 from tests.common.recording import Recording

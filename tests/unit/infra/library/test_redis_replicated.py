@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.cluster import Cluster
 from infra.library.stores.component import Redis
 from infra.library.stores.replicated import files

@@ -7,7 +7,7 @@ import pulumi
 import pytest
 
 from infra.library.engine import renames
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 
 
 def test_renamed_component_is_refused_if_the_state_is_unreadable(monkeypatch):

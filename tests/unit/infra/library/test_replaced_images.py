@@ -8,7 +8,7 @@ import pulumi
 import pytest
 
 from infra.library.engine import replaced_images
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.engine.rollback import REPLACED_IMAGES
 
 KEY = "shop:image"

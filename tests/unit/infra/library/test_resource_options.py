@@ -8,7 +8,7 @@ import pulumi_kubernetes as k8s
 import pytest
 from pulumi import ResourceOptions
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from tests.common.infra.input_examples import plain_app
 from tests.common.recording import record
 from tests.common.stacks import PINNED

@@ -13,7 +13,7 @@ from pulumi.runtime.sync_await import _sync_await
 from pulumi_kubernetes import Provider
 from pulumi_kubernetes.apiextensions import CustomResource
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.topology import Topology, TopologyArgs
 from tests.common.infra.vhost import INVOICES, own_broker, shop

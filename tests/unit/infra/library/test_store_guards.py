@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 from eco2 import PostgreSQL, Redis
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from tests.common.infra.rabbitmq import preview
 from tests.common.stacks import PINNED
 

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.names import unique_name
 from infra.library.rabbitmq.definitions import Binding, Definitions, Exchange, Policy, Queue, Rights, any_of, exactly
 from infra.library.rabbitmq.topology import Topology, TopologyArgs

@@ -10,7 +10,7 @@ import pytest
 from eco2 import Binding, Cluster, Exchange, Policy, Queue, RabbitMQ, Vhost
 
 from app import topology as app_topology
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.model import draw_topology
 from infra.library.rabbitmq.queue_defaults import expand_queues

@@ -9,7 +9,7 @@ import pulumi
 import pytest
 from eco2 import Binding, Cluster, Exchange, Queue, RabbitMQ
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.api import ClusterReadError
 from infra.library.kubernetes.broker_refusals import explain_refusal
 from infra.library.rabbitmq import deployed

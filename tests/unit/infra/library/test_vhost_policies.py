@@ -5,7 +5,7 @@ import re
 import pytest
 from eco2 import Binding, Cluster, Exchange, Policy, Queue, RabbitMQ
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.queue_defaults import expand_queues
 from infra.library.rabbitmq.watched_queues import select_watched_queues

@@ -8,7 +8,7 @@ import pytest
 from eco2 import Cluster, Exchange, Operators, Queue, RabbitMQ, Vhost
 from pulumi_kubernetes.apiextensions import CustomResource
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.rabbitmq.deployed import DeployedTopology
 from infra.library.rabbitmq.identity import EXISTING_EXCHANGES, Identity, identify, list_needed, name_on_broker
 from tests.common.infra.updates import Update, deploy, preview_change

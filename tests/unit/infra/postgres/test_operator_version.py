@@ -10,7 +10,7 @@ import pytest
 
 from eco2._cli.doctor.operators import check_operators
 from eco2._cli.doctor.snapshot import ClusterSnapshot
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.cluster import Images
 from infra.library.kubernetes.default_manifests import DEFAULT_MANIFESTS
 from infra.library.kubernetes.manifests import digest

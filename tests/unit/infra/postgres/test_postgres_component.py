@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.cluster import Cluster, Images
 from infra.library.kubernetes.resources import Resources
 from infra.library.postgres.backups import Backups, Bucket, Restore

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from infra.config import settings
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.services.aws.cloud import cloud
 from tests.common.infra.services import NODES_AND_PODS
 from tests.common.recording import TEMPLATE_VERSION, RecordedResource, Recording, record

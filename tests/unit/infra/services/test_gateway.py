@@ -8,7 +8,7 @@ import pytest
 from app.gateway.bootstrap import DRAIN_SECONDS
 from app.gateway.public import BODY_SECONDS
 from infra.config import settings
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.flows import Addresses, Flow, Namespace
 from infra.library.kubernetes.resources import amount
 from infra.services.flows import API, AUTHZ, GATEWAY, PROMETHEUS

@@ -8,7 +8,7 @@ import pytest
 
 from infra.config.keys import Key
 from infra.config.network import Network, cidrs
-from infra.library.engine.checks import SettingsError
+from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.flows import (
     DNS,
     EVERY_NAMESPACE,
