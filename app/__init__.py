@@ -3,11 +3,6 @@
 import gc
 import os
 import signal
-import sys
-
-from . import _former_names
-
-sys.meta_path.insert(0, _former_names.FormerNameFinder())
 
 _STARTUP_GC_THRESHOLD = 250_000
 """The API allocates the most, about 160,000. A program that does not call ``freeze_gc`` collects at this number."""

@@ -20,7 +20,7 @@ from app.tracing import names
 from app.tracing.messages import process_span
 from app.tracing.spans import SpanBlock
 
-logger = logging.getLogger("app.worker.tasks")
+logger = logging.getLogger(__name__)
 
 EXPECTED_FAILURES = (PermanentFailure, TemporaryFailure)
 """These exceptions are logged without a traceback."""

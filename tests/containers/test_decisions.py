@@ -17,7 +17,7 @@ from app.character.decisions import AnotherUsersTask, Decisions
 from app.character.erasure import find_last_erasure
 from app.db import tables
 from app.db.database import create_database
-from app.db.migrate import migrate
+from app.db.schema import migrate
 from app.domain.rewards import Classification, RewardRequest, RewardStatus
 from app.events import CONTENT_TYPE, Event, RewardGranted, ScanCompleted, read_event
 from app.events.saving import save_ownerships

@@ -17,7 +17,7 @@ from app import topology
 from app.character.client import CharacterClient
 from app.character.erasure import erase_user
 from app.db.database import create_database
-from app.db.migrate import migrate
+from app.db.schema import migrate
 from app.db.tables import metadata
 from app.domain.rewards import Classification, RewardRequest, RewardStatus
 from app.events import CONTENT_TYPE, Event, RewardGranted, read_event, write_event
@@ -318,12 +318,12 @@ REWARDING = """
 import sys
 
 from app.character.catalogue.snapshot import Row, Snapshot
-from app.character.database import create_database
 from app.character.decisions import Decisions
-from app.character.migrate import migrate
-from app.character.rewards import RewardRequest
+from app.db.database import create_database
+from app.db.schema import migrate
+from app.domain.rewards import RewardRequest
 from app.events import RewardGranted
-from app.savers.saving import save_ownerships, save_user_characters
+from app.events.saving import save_ownerships, save_user_characters
 from app.settings import PostgresSettings
 
 database = create_database(PostgresSettings(), connections=1, statement_seconds=60)

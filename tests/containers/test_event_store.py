@@ -197,20 +197,20 @@ from alembic import command
 from alembic.config import Config
 from sqlalchemy import text
 
-from app.character import migrate
 from app.db.database import create_database
+from app.db.schema import MIGRATIONS, migrate
 from app.events.my import read_user
 from app.settings import PostgresSettings
 
 database = create_database(PostgresSettings(), connections=1)
 config = Config()
-config.set_main_option("script_location", str(migrate.MIGRATIONS))
+config.set_main_option("script_location", str(MIGRATIONS))
 with database.begin() as connection:
     config.attributes["connection"] = connection
     command.upgrade(config, "0001")
     for statement in sys.argv[1:]:
         connection.execute(text(statement))
-migrate.migrate(database)
+migrate(database)
 with database.connect() as connection:
     print(connection.execute(text("SELECT count(*) FROM reward_decisions")).scalar())
 for owned in read_user(database, "minji").characters:

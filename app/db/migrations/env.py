@@ -1,4 +1,4 @@
-"""Alembic's environment. The connection and its transaction are the caller's (app/db/migrate.py)."""
+"""Alembic's environment. The connection and its transaction are the caller's (app/db/schema.py)."""
 
 from alembic import context
 

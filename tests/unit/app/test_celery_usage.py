@@ -53,7 +53,7 @@ def test_celery_finds_app_without_settings() -> None:
     script = """
 import sys
 from celery.app.utils import find_app
-[found] = {find_app(name) for name in ("app", "app.celery_app", "app.worker", "app.celery:app")}
+[found] = {find_app(name) for name in ("app", "app.worker", "app.celery:app")}
 found.finalize()
 print(type(found).__name__, "app.worker.telemetry" in sys.modules)
 """

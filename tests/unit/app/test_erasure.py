@@ -7,7 +7,7 @@ import pytest
 from redis.asyncio import Redis
 from redis.exceptions import ConnectionError
 
-from app.api.erasure import main
+from app.erasure import main
 from app.state.erasure import ErasureStore
 
 

@@ -5,7 +5,7 @@ from unittest.mock import create_autospec
 import pytest
 from redis import RedisError
 
-from app.api import cancellation
+from app import cancellation
 from app.state.ending import EndingStore, UnfinishedScan
 
 USERS = {"a": "jun", "b": "minji", "c": "minji"}
