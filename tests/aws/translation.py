@@ -44,7 +44,7 @@ class _References(EchoMocks):
 def prod(**settings: Any) -> dict[str, RecordedResource]:
     """Returns prod's AWS resources for these settings, keyed by OpenTofu address."""
     # The bucket's name is a reference expression here, which is not a valid name.
-    with patch("infra.library.postgres.backups._check_url"):
+    with patch("infra.library.postgres.backups.check_url"):
         resources = run_stack("prod", _References, **settings).resources
     return {
         address(resource.type, resource.name): resource for resource in resources if resource.type.startswith("aws:")

@@ -21,7 +21,7 @@ ENVIRONMENT = 'eval "$(eco2 env)"'
 SECTIONS = ("vhosts", "exchanges", "queues", "bindings", "policies")
 ATTEMPT = """
 import sys
-from app.messaging.broker import open_channel
+from app.broker import open_channel
 try:
     with open_channel() as channel:
         eval(sys.argv[1])

@@ -318,12 +318,12 @@ REWARDING = """
 import sys
 
 from app.character.catalogue.snapshot import Row, Snapshot
+from app.character.database import create_database
 from app.character.decisions import Decisions
-from app.db.database import create_database
-from app.db.schema import migrate
-from app.domain.rewards import RewardRequest
+from app.character.migrate import migrate
+from app.character.rewards import RewardRequest
 from app.events import RewardGranted
-from app.events.saving import save_ownerships, save_user_characters
+from app.savers.saving import save_ownerships, save_user_characters
 from app.settings import PostgresSettings
 
 database = create_database(PostgresSettings(), connections=1, statement_seconds=60)

@@ -3,7 +3,7 @@
 from app.rules import RECYCLABLE, rule_categories
 from app.rules.advice import advice_for_match, list_disposal_steps, search_items
 from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, WARNINGS
-from app.steps import result
+from app.steps import chain
 
 WARNING_IDS = {warning.text.en: warning.id for warning in WARNINGS.values()}
 BINS = {method.label.en: method.rule for method in METHODS.values() if getattr(method, "label", None)}
@@ -32,11 +32,11 @@ def scan(name, rule, tags):
     major, middle = rule_categories(rule)
     classification = {"major_category": major, "middle_category": middle, "minor_category": name}
     seen = {"classification": classification, "situation_tags": tags}
-    seen = result.apply_rule(seen, result.rule_for_vision_output(seen))
-    advice = result.advice_for_vision_output(seen, "en")
+    seen = chain.apply_rule(seen, chain.rule_for_vision_output(seen))
+    advice = chain.advice_for_vision_output(seen, "en")
     if not advice.rule:
         return None
-    is_rewarded = advice.rule.startswith(RECYCLABLE) and not result.find_insufficiencies(seen, advice.rule, "en")
+    is_rewarded = advice.rule.startswith(RECYCLABLE) and not chain.find_insufficiencies(seen, advice.rule, "en")
     return summarize(advice, advice.disposal_steps, expected_bin=rule, is_rewarded=is_rewarded)
 
 
