@@ -24,8 +24,9 @@ REQUIRED = (
 )
 """The packages for images and for Kubernetes."""
 
-APT = ("flock", "/run/lock/eco2-apt", "apt-get")
-"""The lock is needed because the Makefile may install packages at the same time."""
+APT = ("flock", "/run/lock/eco2-apt", "apt-get", "--option=DPkg::Lock::Timeout=300")
+"""``flock`` is needed because the Makefile may call apt at the same time. The timeout, in seconds, lets apt wait for
+other programs that hold dpkg's lock, such as automatic updates."""
 
 
 def find_missing_packages(listing: str, required: Iterable[str] = REQUIRED) -> list[str]:

@@ -13,7 +13,7 @@ _LOOKUPS = ThreadPoolExecutor(16, thread_name_prefix="dns-caller")
 
 
 class Loop(uvloop.Loop):
-    """Resolves the hosts of its connections with ``socket.getaddrinfo``. uvloop's own lookups would bypass _dns.py."""
+    """Resolves the hosts of its connections with ``socket.getaddrinfo``. uvloop's own lookups would bypass dns.py."""
 
     async def create_connection(self, protocol_factory: Any, host: Any = None, port: Any = None, **options: Any) -> Any:
         connect = super().create_connection

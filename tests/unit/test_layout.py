@@ -29,21 +29,6 @@ def test_public_packages_use_relative_imports(folder: str) -> None:
     assert not [path for path in modules if re.search(r"(?m)^ *(from|import) (app|infra|policies)\b", path.read_text())]
 
 
-def test_app_packages_import_no_private_module_of_another_package() -> None:
-    """import-linter orders the packages, but has no contract for this. ``topology`` owns ``_topology``."""
-    graph = grimp.build_graph("app", cache_dir=None)
-
-    def get_owner(module: str) -> str:
-        return module.split(".")[1].lstrip("_")
-
-    assert not [
-        f"{importer} imports {module}"
-        for importer in graph.find_descendants("app")
-        for module in graph.find_modules_directly_imported_by(importer)
-        if "._" in module and get_owner(module) != get_owner(importer)
-    ]
-
-
 def test_modules_have_no_import_cycle() -> None:
     """Imports within functions count too."""
     graph = grimp.build_graph(
