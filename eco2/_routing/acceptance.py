@@ -42,7 +42,5 @@ def _to_pattern(text: str) -> str:
     if cause not in known:
         hint = "".join(f" Did you mean {match}?" for match in get_close_matches(cause, known, n=1))
         raise InputError(f"cannot accept the unknown cause {cause[:40]!r}. Use the text in a finding's brackets.{hint}")
-    # Release 0.5.0 printed this name for every invalid resource.
-    is_former_name = cause == Cause.INVALID_RESOURCE.id and name == "unnamed"
-    names = "*".join(map(glob.escape, name.split("*"))) if has_name and not is_former_name else "*"
+    names = "*".join(map(glob.escape, name.split("*"))) if has_name else "*"
     return f"{cause}:{names}"

@@ -3,9 +3,8 @@
 This starts the lab with highAvailability. The exit code is 1 if a scan or a reward is lost or duplicated.
 """
 
-from argparse import REMAINDER, SUPPRESS, ArgumentParser, Namespace
+from argparse import ArgumentParser, Namespace
 
-from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
 
 EXAMPLE = "--only redis-kill --short"
@@ -20,9 +19,6 @@ def add_arguments(parser: ArgumentParser) -> None:
     )
     parser.add_argument("--rate", type=float, default=2.0, help="scans per second, at most 50 (default: 2)")
     parser.add_argument("--short", action="store_true", help="shorten the faults, as the tests do")
-    # Earlier releases took the options after `--`.
-    parser.add_argument("words", nargs=REMAINDER, help=SUPPRESS)
-    parser.set_defaults(parse=parser.parse_args)
 
 
 def run(checkout: Checkout, arguments: Namespace) -> int:
@@ -31,8 +27,4 @@ def run(checkout: Checkout, arguments: Namespace) -> int:
     load_extras()
     from lab.chaos.command import run_chaos_tests
 
-    if arguments.words[:1] == ["--"]:
-        arguments = arguments.parse(arguments.words[1:])
-    if arguments.words:
-        raise CliError(f"unknown argument {arguments.words[0]!r}. Name faults with --only")
     return run_chaos_tests(arguments.only, arguments.rate, arguments.short)

@@ -319,10 +319,10 @@ def guarded(name, globals=None, *more, **named):
     return real(name, globals, *more, **named)
 builtins.__import__ = guarded
 del signal.SIGHUP, signal.SIGKILL
-import eco2._cli.doctor.command, eco2._cli.setup.command, lab.__main__
+import eco2._cli.doctor.command, eco2._cli.setup.command, eco2._cli.main
 sys.argv = ["eco2", "setup", "--stack", "dev"]
 eco2._cli.setup.command.set_up_stack = lambda *_: 7
-sys.exit(lab.__main__.main())
+sys.exit(eco2._cli.main.main())
 """
     result = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False)
     assert (result.returncode, result.stderr) == (7, "")

@@ -54,10 +54,3 @@ def test_valid_name_or_placeholder_is_accepted(check, name: str) -> None:
 def test_invalid_resource_is_accepted_by_its_own_name(check) -> None:
     text = yaml.safe_dump_all([queue("a"), binding("first", "paid", "Queue"), binding("second", "sent", "Queue")])
     assert "mistake invalid-resource:second" in check(text, "--accept=invalid-resource:first").findings
-
-
-def test_acceptance_from_release_0_5_still_covers_invalid_resources(check) -> None:
-    text = yaml.safe_dump_all([queue("a"), binding("first", "paid", "Queue")])
-    assert (
-        check(text, "--accept=invalid-resource:unnamed").findings == check(text, "--accept=invalid-resource").findings
-    )
