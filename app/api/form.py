@@ -4,6 +4,7 @@ Parts of a form are identified by name alone, because clients differ in the file
 """
 
 from collections.abc import AsyncIterator, Iterator
+from contextlib import suppress
 from http import HTTPStatus
 from typing import BinaryIO
 
@@ -27,8 +28,12 @@ _BARE_LINE_FEED = (
     "A header in the form has a line feed without a carriage return. "
     "End each header line with CRLF, and write a line feed in a file name as %0A"
 )
-_KOREAN = frozenset({b"cp949", b"euc-kr", b"ks_c_5601-1987", b"ms949", b"windows-949"})
-"""The names that Windows and Java use for the legacy Korean encoding."""
+_LEGACY_CODECS = {
+    **dict.fromkeys((b"cp949", b"euc-kr", b"ks_c_5601-1987", b"ms949", b"windows-949"), "cp949"),
+    **dict.fromkeys((b"iso-8859-1", b"latin-1", b"latin1"), "latin-1"),
+    b"windows-1252": "cp1252",
+}
+"""The codec for each charset that clients on Windows and Java declare."""
 
 
 async def read_form(content_type: str, body: AsyncIterator[bytes], photo: BinaryIO) -> dict[str, str]:
@@ -167,16 +172,16 @@ class _FormParts:
 
     def text_fields(self, charset: bytes) -> dict[str, str]:
         """Returns the decoded text fields. ``charset`` is the encoding that the form declares."""
-        return {name: _decode_text(text, part_charset, charset) for name, (text, part_charset) in self._texts.items()}
+        return {name: _decode_field(name, text, own, charset) for name, (text, own) in self._texts.items()}
 
 
-def _decode_text(text: bytearray, *charsets: bytes) -> str:
-    """Decodes as UTF-8 whenever possible, because some clients declare the wrong encoding."""
-    try:
-        return text.decode()
-    except UnicodeDecodeError:
-        is_korean = not _KOREAN.isdisjoint(map(bytes.lower, charsets))
-        return text.decode("cp949" if is_korean else "latin-1", "replace")
+def _decode_field(name: str, text: bytearray, *charsets: bytes) -> str:
+    """Decodes as UTF-8 whenever possible, because some clients declare the wrong charset. Raises ``Problem``."""
+    declared = [_LEGACY_CODECS[charset] for charset in map(bytes.lower, charsets) if charset in _LEGACY_CODECS]
+    for codec in ("utf-8-sig", *declared):
+        with suppress(UnicodeDecodeError):
+            return text.decode(codec)
+    raise invalid_form_error(f"The field `{name}` is not UTF-8. Send it in that encoding.")
 
 
 def invalid_form_error(detail: str) -> Problem:

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from eco2._base.console import replace_control_characters, say_to_stderr
 from eco2._base.errors import CliError
+from eco2._base.text import read_ignore_file
 from eco2._project.dockerfile import DockerfileSources
 from eco2._project.ignore_rules import IgnoreRules
 from eco2._project.private_files import PrivateFiles
@@ -103,7 +104,7 @@ def _ignore_files(context: Path, dockerfile: Path) -> list[IgnoreRules]:
     """Returns the ignore files that Docker or Podman may use."""
     docker = [Path(f"{dockerfile}.dockerignore"), context / ".dockerignore"]
     files = [*docker, Path(f"{dockerfile}.containerignore"), context / ".containerignore"]
-    found = [IgnoreRules(file.read_text("utf-8-sig", "replace")) for file in files if file.is_file()]
+    found = [IgnoreRules(read_ignore_file(file)) for file in files if file.is_file()]
     return found if any(file.is_file() for file in docker) else [IgnoreRules("")]
 
 

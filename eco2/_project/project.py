@@ -13,6 +13,7 @@ import yaml
 from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import EXAMPLES, Checkout
+from eco2._base.text import read_ignore_file
 from eco2._project import imports, own_app, program_code, requirements, workflow
 from eco2._project.build_context import find_ignore_file
 from eco2._project.private_files import GIT_IGNORED, PRIVATE_FILES
@@ -96,6 +97,10 @@ def create_project(checkout: Checkout, destination: Path, example: str, name: st
         raise CliError(
             f"{destination} already has {', '.join(existing)}, so nothing was written. Choose another folder{hint}"
         )
+    # Refuse an unreadable ignore file now, because a second attempt would fail on the files of the first.
+    read_ignore_file(destination / ".gitignore")
+    if has_image:
+        read_ignore_file(find_ignore_file(destination))
     for file in [*texts, *copies]:
         (destination / file).parent.mkdir(parents=True, exist_ok=True)
     for file, original in copies.items():
@@ -142,9 +147,12 @@ def _pin_wheel(folder: Path, wheel: Wheel, *, aws: bool) -> list[Path]:
 
 def _add_lines(file: Path, *lines: str) -> None:
     """Append the lines that the file lacks. It may be missing, or end in the middle of a line."""
-    content = file.read_bytes() if file.is_file() else b""
-    if missing := [line for line in map(str.encode, lines) if line not in content.splitlines()]:
-        file.write_bytes(b"\n".join([*filter(None, [content.removesuffix(b"\n")]), *missing, b""]))
+    text = read_ignore_file(file)
+    if missing := [line for line in lines if line not in text.splitlines()]:
+        with file.open("a", encoding="utf-8", newline="\n") as output:
+            if text and not text.endswith("\n"):
+                output.write("\n")
+            output.writelines(f"{line}\n" for line in missing)
 
 
 def _files_to_copy(root: Path, example: Path) -> dict[Path, Path]:

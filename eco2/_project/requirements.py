@@ -17,6 +17,7 @@ from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
 from eco2._base.processes import CommandError, run
+from eco2._base.text import read_text
 from eco2._project.requirements_file import RequirementsFile, ranges_overlap
 from eco2._project.stack_file import read_stack_file
 from eco2._project.wheel import NAME, Wheel, is_installed
@@ -43,7 +44,7 @@ def declare_toolchain(folder: Path, virtualenv: Path) -> list[Path]:
     """
     changed = []
     for file, path in ((folder / "Pulumi.yaml", virtualenv), (folder / PACK, ".." / virtualenv)):
-        text = file.read_text("utf-8-sig") if file.is_file() else ""
+        text = read_text(file).replace("\r\n", "\n")
         if match := _UNDECLARED.search(text):
             options = f"    toolchain: pip\n    virtualenv: {json.dumps(path.as_posix(), ensure_ascii=False)}"
             runtime = f"runtime:\n  name: python\n  options:\n{options}"

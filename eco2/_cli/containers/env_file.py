@@ -10,6 +10,7 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from eco2._base.errors import CliError
+from eco2._base.text import read_text
 
 _BLANKS_AND_COMMENTS = re.compile(r"(?:\s+|#.*)*")
 _STATEMENT = re.compile(
@@ -33,7 +34,7 @@ _IN_BRACES = re.compile(rf"(?P<name>{_VARIABLE})(?:(?P<colon>:?)(?P<operator>[-+
 def read_env_file(file: Path) -> dict[str, str]:
     """Returns the file's variables, or none if the file does not exist. Raises ``CliError``."""
     try:
-        return parse_env_text(_read_text(file), os.environ)
+        return parse_env_text(read_text(file), os.environ)
     except ValueError as error:
         raise CliError(f"{file}, {error}") from error
 
@@ -62,7 +63,7 @@ def append_variables(file: Path, values: Mapping[str, str], *, without: Collecti
 
     The file is replaced atomically, and only its owner can read it. Raises ``CliError``.
     """
-    text = _read_text(file)
+    text = read_text(file)
     for name in without:
         text = re.sub(rf"(?m)^[ \t]*(?:export[ \t]+)?{name}[ \t]*[=:].*\n?", "", text)
     if text and not text.endswith("\n"):
@@ -73,19 +74,6 @@ def append_variables(file: Path, values: Mapping[str, str], *, without: Collecti
     with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as output:
         output.write(text.encode())
     new.replace(file)
-
-
-def _read_text(file: Path) -> str:
-    try:
-        text = file.read_bytes().decode("utf-8-sig")
-    except FileNotFoundError:
-        return ""
-    except UnicodeDecodeError:
-        text = "\0"
-    # Zero bytes are valid UTF-8, but come from UTF-16, which `>>` appends in Windows PowerShell 5.
-    if "\0" in text:
-        raise CliError(f"{file} is not UTF-8: save it in that encoding")
-    return text
 
 
 def _skip_blanks_and_comments(text: str, position: int) -> int:

@@ -70,6 +70,25 @@ def test_multipart_from_every_client_is_accepted(api: Api, program: str) -> None
     assert (scan.user_input, scan.photo is not None) == (QUESTION, True)
 
 
+@pytest.mark.parametrize("encoding", ["cp949", "utf-16"])
+def test_field_in_undeclared_encoding_is_refused(api: Api, encoding: str) -> None:
+    content_type, photo_head, text_head, _ = PROGRAMS["browsers"]
+    body = part(text_head, QUESTION.encode(encoding)) + part(photo_head, png()) + b"--b--\r\n"
+    response = api.post(content=body, headers={"Content-Type": content_type})
+    assert response.status_code == 422
+    assert "`user_input` is not UTF-8" in response.json()["detail"]
+
+
+@pytest.mark.parametrize(("charset", "encoding"), [("ISO-8859-1", "latin-1"), ("UTF-8", "utf-8-sig")])
+def test_field_is_decoded_with_declared_charset(api: Api, charset: str, encoding: str) -> None:
+    content_type, photo_head, text_head, _ = PROGRAMS["browsers"]
+    text_head += f"\r\nContent-Type: text/plain; charset={charset}"
+    body = part(text_head, "café cup".encode(encoding)) + part(photo_head, png()) + b"--b--\r\n"
+    assert api.post(content=body, headers={"Content-Type": content_type}).status_code == 202
+    [scan] = api.scans.scans.values()
+    assert scan.user_input == "café cup"
+
+
 def read(body: bytes, cuts: frozenset[int] = frozenset(), content_type: str = PLAIN) -> tuple[bytes, str | None]:
     """Parses a body that is split at ``cuts``, and returns its photo and text."""
 
