@@ -42,7 +42,7 @@ def test_help_examples_parse(command: str, capsys: pytest.CaptureFixture[str]) -
 
 def test_help_and_make_run_need_only_standard_library() -> None:
     script = (
-        "import eco2._cli.containers.application, lab.teardown, runpy; runpy.run_module('lab', run_name='__main__')"
+        "import eco2._cli.containers.application, lab.teardown, runpy; runpy.run_module('eco2', run_name='__main__')"
     )
     shown = subprocess.check_output([sys.executable, "-S", "-c", script, "--help"], cwd=ROOT, text=True)
     for title, names in GROUPS.items():
