@@ -8,7 +8,7 @@ VENV := .venv
 RUN := $(VENV)/bin
 
 # The lock serialises apt calls, including those of the lab (lab/packages.py).
-APT := flock /run/lock/eco2-apt apt-get --option DPkg::Lock::Timeout=600
+APT := flock /run/lock/eco2-apt apt-get --option=DPkg::Lock::Timeout=300
 
 # Lock files are complete, so use --no-deps. Otherwise, if a package requires another package's extra, pip resolves a
 # newer version than the pinned one and then rejects it.

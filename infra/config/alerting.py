@@ -18,7 +18,7 @@ def _check_version(name: str, value: str) -> None:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Alerting(Group):
+class AlertingSettings(Group):
     """The field names match those of ``AlertReceivers``, which marks the URLs as secrets."""
 
     webhook_url: Annotated[str, Key("alertWebhookUrl", is_secret=True)] = field(default="", repr=False)
@@ -50,4 +50,4 @@ class Alerting(Group):
 
 class _ReceiversFromSettings(AlertReceivers):
     def _display_name(self, argument: str) -> str:
-        return Alerting.keys()[argument][1].name
+        return AlertingSettings.keys()[argument][1].name

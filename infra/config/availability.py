@@ -10,7 +10,7 @@ _MIN_PODS = 2
 
 
 @dataclass(frozen=True, kw_only=True)
-class Availability(Group):
+class AvailabilitySettings(Group):
     production: Annotated[bool, Key("production")] = False
     high: Annotated[bool, Key("highAvailability")] = False
     worker_surge: Annotated[bool, Key("workerSurge")] = True

@@ -15,7 +15,7 @@ ZONES = 3
 
 
 @dataclass(frozen=True, kw_only=True)
-class Aws(Group):
+class AwsSettings(Group):
     """Adds broker nodes, volumes, a registry and, optionally, ElastiCache and RDS to an existing EKS cluster."""
 
     cluster_name: Annotated[str, Key("awsClusterName")]

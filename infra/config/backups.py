@@ -19,7 +19,7 @@ def _check_if_set(check: Check) -> Check:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Backups(Group):
+class BackupSettings(Group):
     """A restore uses the same S3 service and credentials as the backups."""
 
     url: Annotated[str, Key("backupUrl", _check_if_set(backups.check_url))] = ""

@@ -13,11 +13,11 @@ from ..library.kubernetes.live_checks import check_whole_stack
 from ..library.protection.lifting import allow_unprotecting_whole_stack
 from ..library.rabbitmq.cluster import BrokerSettings
 from ..library.rabbitmq.flows import OPERATORS_NAMESPACE
-from .alerting import Alerting
-from .availability import Availability
+from .alerting import AlertingSettings
+from .availability import AvailabilitySettings
 from .keys import Group, Key, value
-from .monitoring import Alerts, Monitoring
-from .network import Network, cidrs, labelled_pods, port_numbers
+from .monitoring import AlertThresholdSettings, MonitoringSettings
+from .network import NetworkSettings, cidrs, labelled_pods, port_numbers
 from .resources import Component
 from .unread_settings import refuse_unread_settings
 
@@ -29,7 +29,7 @@ _EXISTING = "existing"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Images(Group, cluster.Images):
+class ImageSettings(Group, cluster.Images):
     app: Annotated[str, Key("appImage", check_image)]
     rabbitmq: Annotated[str, Key("rabbitmqImage", check_image)]
     redis: Annotated[str, Key("redisImage", check_image)]
@@ -59,7 +59,7 @@ class Images(Group, cluster.Images):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Operators(Group, cluster.Operators):
+class OperatorSettings(Group, cluster.Operators):
     cluster_manifest: Annotated[str, Key("clusterOperatorManifest")]
     cluster_sha256: Annotated[str, Key("clusterOperatorManifestSha256")]
     topology_manifest: Annotated[str, Key("topologyOperatorManifest")]
@@ -71,7 +71,7 @@ class Operators(Group, cluster.Operators):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Storage(Group, cluster.Storage):
+class StorageSettings(Group, cluster.Storage):
     storage_class: Annotated[str, Key("storageClass")]
     protect_data: Annotated[bool, Key("protectData")]
     priority_class: Annotated[str, Key("storePriorityClass")] = ""
@@ -80,7 +80,7 @@ class Storage(Group, cluster.Storage):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Rabbitmq(Component, BrokerSettings):
+class RabbitmqSettings(Component, BrokerSettings):
     component = "rabbitmq"
     node_domain: Annotated[str, Key("rabbitmqNodeDomain")]
     replicas: Annotated[int, Key("rabbitmqReplicas")]
@@ -142,19 +142,19 @@ def _list_field_names(arguments: type) -> list[str]:
     return [field.name for field in fields(arguments)]
 
 
-_IMAGE_KEYS = _select_keys(Images, *_list_field_names(cluster.Images))
-_OPERATOR_KEYS = _select_keys(Operators, *_list_field_names(cluster.Operators))
-_DNS_KEYS = _select_keys(Network, "dns_pods", "dns_cidrs", "dns_ports")
+_IMAGE_KEYS = _select_keys(ImageSettings, *_list_field_names(cluster.Images))
+_OPERATOR_KEYS = _select_keys(OperatorSettings, *_list_field_names(cluster.Operators))
+_DNS_KEYS = _select_keys(NetworkSettings, "dns_pods", "dns_cidrs", "dns_ports")
 _CLUSTER_KEYS = {
-    **_select_keys(Network, api_cidrs="kubernetes_api_cidrs", api_ports="kubernetes_api_ports"),
-    **_select_keys(Storage, *_list_field_names(cluster.Storage)),
-    **_select_keys(Rabbitmq, "node_domain"),
-    **_select_keys(Availability, "production", "worker_surge"),
-    **_select_keys(Network, "webhook_namespace", "keda_namespace", "prometheus_namespace"),
-    **_select_keys(Monitoring, prometheus_manifest="manifest", prometheus_sha256="sha256"),
-    **_select_keys(Monitoring, prometheus_release="release", prometheus_version="version"),
-    **_select_keys(Alerts, "runbooks"),
-    **_select_keys(Alerting, alertmanager_version="version"),
+    **_select_keys(NetworkSettings, api_cidrs="kubernetes_api_cidrs", api_ports="kubernetes_api_ports"),
+    **_select_keys(StorageSettings, *_list_field_names(cluster.Storage)),
+    **_select_keys(RabbitmqSettings, "node_domain"),
+    **_select_keys(AvailabilitySettings, "production", "worker_surge"),
+    **_select_keys(NetworkSettings, "webhook_namespace", "keda_namespace", "prometheus_namespace"),
+    **_select_keys(MonitoringSettings, prometheus_manifest="manifest", prometheus_sha256="sha256"),
+    **_select_keys(MonitoringSettings, prometheus_release="release", prometheus_version="version"),
+    **_select_keys(AlertThresholdSettings, "runbooks"),
+    **_select_keys(AlertingSettings, alertmanager_version="version"),
 }
 _OTHER_SETTINGS = ("appImage", "imageDigests", "unprotect")
 """The `eco2` commands or the components themselves read these settings."""

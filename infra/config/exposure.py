@@ -8,9 +8,9 @@ import grpc
 from ..library.engine.errors import SettingsError
 from ..library.engine.program import has_engine
 from ..library.engine.state import create_state_reader, decode_outputs
-from .gateway import Gateway
+from .gateway import GatewaySettings
 from .network import LOAD_BALANCER
-from .services import Api
+from .services import ApiSettings
 
 SERVICE_RESOURCE = "kubernetes:core/v1:Service"
 
@@ -21,7 +21,7 @@ _KEEP_OR_REMOVE = (
 )
 
 
-def check_exposure(api: Api, gateway: Gateway | None, *, is_internal: bool) -> None:
+def check_exposure(api: ApiSettings, gateway: GatewaySettings | None, *, is_internal: bool) -> None:
     """Raises ``SettingsError`` for a load balancer that lacks authentication or TLS.
 
     Only an internal load balancer counts as out of the internet's reach. Source ranges do not, even private ones: some
@@ -75,7 +75,7 @@ def _is_load_balancer_of_api(service: Mapping[str, Any]) -> bool:
     return is_api and service.get("spec", {}).get("type") == LOAD_BALANCER
 
 
-def check_deployed_load_balancer(api: Api) -> None:
+def check_deployed_load_balancer(api: ApiSettings) -> None:
     """Applies ``check_load_balancer_is_kept`` to the running program's stack.
 
     Call it before declaring any resource. The NetworkPolicies would lock out the clients before the Service changes.

@@ -12,7 +12,7 @@ from ..library.engine.errors import SettingsError
 from ..library.kubernetes.flows import SERVICE_HOST
 from .keys import Key
 from .network import LOAD_BALANCER, check_optional_cidrs, client_ranges
-from .services import AWS_ANNOTATION, AWS_CONTROLLER, Api, Replicated
+from .services import AWS_ANNOTATION, AWS_CONTROLLER, ApiSettings, Replicated
 
 SECRET_PARTS = {"d", "k"}
 """The parameters that only private and symmetric keys have (RFC 7518, section 6)."""
@@ -27,7 +27,7 @@ INTERNAL_ANNOTATIONS = {
 }
 
 
-def has_internal_load_balancer(api: Api, *, on_aws: bool) -> bool:
+def has_internal_load_balancer(api: ApiSettings, *, on_aws: bool) -> bool:
     """Returns whether the settings request an internal load balancer. The policy require-tokens must agree.
 
     Other clouds ignore the AWS annotations, and the controller of Classic Load Balancers ignores ``scheme``.
@@ -90,7 +90,7 @@ def _check_secret_name(name: str, secret: str) -> None:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Gateway(Replicated):
+class GatewaySettings(Replicated):
     """Without an issuer, the gateway trusts the user ID in each request."""
 
     component = "gateway"

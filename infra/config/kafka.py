@@ -44,7 +44,7 @@ def _check_metadata_version(name: str, version: str) -> None:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Kafka(Component):
+class KafkaSettings(Component):
     """The Kafka brokers. Strimzi runs them unless ``bootstrap`` names an existing cluster."""
 
     component = "kafka"
@@ -88,7 +88,7 @@ class Kafka(Component):
 
 
 @dataclass(frozen=True, kw_only=True)
-class KafkaConnect(Component):
+class KafkaConnectSettings(Component):
     """Kafka Connect runs Debezium in one pod. With highAvailability, a second pod stands by."""
 
     component = "kafkaConnect"
@@ -96,7 +96,7 @@ class KafkaConnect(Component):
 
 
 @dataclass(frozen=True, kw_only=True)
-class EventsWorker(Replicated):
+class EventsWorkerSettings(Replicated):
     """The consumers of Kafka's topics. The pod that supervises Debezium gets the same resources."""
 
     component = "eventsWorker"

@@ -16,7 +16,7 @@ DAYS_OF_LONGEST_WINDOW = 3
 
 
 @dataclass(frozen=True, kw_only=True)
-class Monitoring(Component, PrometheusSettings):
+class MonitoringSettings(Component, PrometheusSettings):
     component = "prometheus"
     operator: Annotated[bool, Key("monitoringOperator")]
     release: Annotated[str, Key("prometheusRelease")] = "prometheus"
@@ -38,7 +38,7 @@ class Monitoring(Component, PrometheusSettings):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Alerts(Group):
+class AlertThresholdSettings(Group):
     """Alert thresholds. For the first three, 0 means that ``Settings`` derives the value from the workers' size."""
 
     queue_messages: Annotated[int, Key("alertQueueMessages", at_least(0))]
@@ -50,7 +50,7 @@ class Alerts(Group):
     replay_seconds: Annotated[int, Key("alertReplaySeconds", at_least(0))]
     runbooks: Annotated[str, Key("alertRunbooks")]
 
-    def with_default_thresholds(self, threads: int) -> "Alerts":
+    def with_default_thresholds(self, threads: int) -> "AlertThresholdSettings":
         """Fills in the thresholds. At full load, each thread holds a message, and the other consumers hold more."""
         return replace(
             self,

@@ -70,7 +70,7 @@ def _split_commas(text: str) -> tuple[str, ...]:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Network(Group):
+class NetworkSettings(Group):
     """Lists of address ranges are separated by commas."""
 
     client_cidrs: Annotated[str, Key("clientCidrs", check_optional_cidrs)]

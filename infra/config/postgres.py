@@ -6,7 +6,7 @@ from typing import Annotated
 from ..library.engine.checks import check_name, one_of
 from ..library.engine.errors import SettingsError
 from ..library.postgres.flows import OPERATOR_NAMESPACE
-from .backups import Backups
+from .backups import BackupSettings
 from .keys import Group, Key
 
 _OWN = "own"
@@ -16,7 +16,7 @@ _BACK = "back"
 
 
 @dataclass(frozen=True, kw_only=True)
-class PostgresOperator(Group):
+class PostgresOperatorSettings(Group):
     """The CloudNativePG operator, which highAvailability requires."""
 
     whose: Annotated[str, Key("postgresOperator", one_of(_OWN, _EXISTING))] = _OWN
@@ -41,7 +41,7 @@ def _check_direction(name: str, direction: str) -> None:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Move(Group):
+class MoveSettings(Group):
     """Set for the one update that turns highAvailability on or off in a running stack."""
 
     direction: Annotated[str, Key("moveStores", _check_direction)] = ""
@@ -55,7 +55,7 @@ class Move(Group):
         return self.direction == _BACK
 
 
-def check_stores(move: Move, backups: Backups, *, is_high: bool, has_own_postgres: bool) -> None:
+def check_stores(move: MoveSettings, backups: BackupSettings, *, is_high: bool, has_own_postgres: bool) -> None:
     """Raises ``SettingsError`` for a move or for backups that this stack cannot make."""
     if move.direction and move.is_forward != is_high:
         raise SettingsError(

@@ -90,7 +90,7 @@ def _check_url(name: str, url: str) -> None:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Api(Autoscaled):
+class ApiSettings(Autoscaled):
     """The API uses about 200 MB, plus up to 800 MB for its decoder processes."""
 
     component = "api"
@@ -138,7 +138,7 @@ class Api(Autoscaled):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Worker(Autoscaled):
+class WorkerSettings(Autoscaled):
     component = "worker"
     concurrency: Annotated[int, Key("workerConcurrency", at_least(1))]
     messages_per_pod: Annotated[int, Key("workerMessagesPerPod", at_least(1))]
@@ -153,7 +153,7 @@ class Worker(Autoscaled):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Rewards(Replicated):
+class RewardSettings(Replicated):
     component = "rewardWorker"
 
 
@@ -169,7 +169,7 @@ def _check_private_cidrs(name: str, value: str) -> None:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Webhooks(Replicated):
+class WebhookSettings(Replicated):
     component = "webhookWorker"
     has_flat_keys = False
     secret: Annotated[pulumi.Output[str], Key("webhookSecret", check_webhook_secret)]
@@ -177,7 +177,7 @@ class Webhooks(Replicated):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Beat(Component):
+class BeatSettings(Component):
     """The scheduler. It always has one pod, because a second would send every task twice."""
 
     component = "celeryBeat"
@@ -187,7 +187,7 @@ class Beat(Component):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Character(Replicated):
+class CharacterSettings(Replicated):
     """The Character service, and the Jobs that run beside it."""
 
     component = "character"
@@ -195,14 +195,14 @@ class Character(Replicated):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Savers(Replicated):
+class SaverSettings(Replicated):
     """Settings that apply to both character-worker and users-worker."""
 
     component = "saver"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Authz(Replicated):
+class AuthzSettings(Replicated):
     component = "authz"
 
 
@@ -241,7 +241,7 @@ def _check_downloader(name: str, value: str) -> None:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Model(Replicated):
+class ModelSettings(Replicated):
     """The URL, key and names configure an external model. Replicas, threads and resources are for the built-in one."""
 
     component = "model"
@@ -278,7 +278,7 @@ class Model(Replicated):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Tracing(Group):
+class TracingSettings(Group):
     endpoint: Annotated[str, Key("otlpEndpoint")]
 
     def __post_init__(self) -> None:
@@ -297,5 +297,5 @@ class Tracing(Group):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Logging(Group):
+class LoggingSettings(Group):
     level: Annotated[str, Key("logLevel", one_of("DEBUG", "INFO", "WARNING", "ERROR"))]

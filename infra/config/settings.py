@@ -5,44 +5,43 @@ Projects with another name get the same defaults.
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Annotated, Any, TypeVar, get_type_hints
 
 import pulumi
 
 from ..library.engine.checks import at_least
 from ..library.engine.errors import SettingsError
-from ..library.kubernetes.flows import ANYWHERE as ANYWHERE
 from ..library.kubernetes.live_checks import check_whole_stack
 from ..library.kubernetes.resources import amount, quantity
 from ..library.protection.lifting import allow_unprotecting_whole_stack
-from ..library.stores.redis import RedisSettings
-from .alerting import Alerting
-from .availability import Availability
-from .aws import Aws
-from .backups import Backups
+from ..library.stores import redis
+from .alerting import AlertingSettings
+from .availability import AvailabilitySettings
+from .aws import AwsSettings
+from .backups import BackupSettings
 from .checks import check_digests, check_password
-from .cluster import CONFIG_NAMESPACE, REQUIRED, Images, Operators, Rabbitmq, Storage
+from .cluster import CONFIG_NAMESPACE, REQUIRED, ImageSettings, OperatorSettings, RabbitmqSettings, StorageSettings
 from .exposure import check_deployed_load_balancer, check_exposure
-from .gateway import Gateway, has_internal_load_balancer
-from .kafka import EventsWorker, Kafka, KafkaConnect
+from .gateway import GatewaySettings, has_internal_load_balancer
+from .kafka import EventsWorkerSettings, KafkaConnectSettings, KafkaSettings
 from .keys import Group, Key, declarations
-from .monitoring import Alerts, Monitoring
-from .network import LOAD_BALANCER, Network, cidrs, is_private
-from .postgres import Move, PostgresOperator, check_stores
+from .monitoring import AlertThresholdSettings, MonitoringSettings
+from .network import LOAD_BALANCER, NetworkSettings, cidrs, is_private
+from .postgres import MoveSettings, PostgresOperatorSettings, check_stores
 from .resources import Component
 from .services import (
-    Api,
-    Authz,
-    Beat,
-    Character,
-    Logging,
-    Model,
-    Rewards,
-    Savers,
-    Tracing,
-    Webhooks,
-    Worker,
+    ApiSettings,
+    AuthzSettings,
+    BeatSettings,
+    CharacterSettings,
+    LoggingSettings,
+    ModelSettings,
+    RewardSettings,
+    SaverSettings,
+    TracingSettings,
+    WebhookSettings,
+    WorkerSettings,
 )
 from .unread_settings import refuse_unread_settings
 
@@ -50,7 +49,7 @@ AnyGroup = TypeVar("AnyGroup", bound=Group)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Redis(Component, RedisSettings):
+class RedisSettings(Component, redis.RedisSettings):
     component = "redis"
     password: Annotated[pulumi.Output[str], Key("redisPassword", check_password)]
     storage: Annotated[str, Key("redisStorage", quantity)]
@@ -76,7 +75,7 @@ CONNECTION_MEMORY = "4Mi"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Postgres(Component):
+class PostgresSettings(Component):
     component = "postgres"
     host: Annotated[str, Key("postgresHost")]
     password: Annotated[pulumi.Output[str], Key("postgresPassword", check_password)]
@@ -101,36 +100,36 @@ _ONLY_PRIVATE_CLIENTS = (
 
 @dataclass(frozen=True, kw_only=True)
 class Settings:
-    images: Images
-    operators: Operators
-    network: Network
-    storage: Storage
-    rabbitmq: Rabbitmq
-    redis: Redis
-    postgres: Postgres
-    api: Api
-    worker: Worker
-    model: Model
-    rewards: Rewards
-    beat: Beat
-    character: Character
-    savers: Savers
-    authz: Authz
-    logging: Logging
-    tracing: Tracing
-    monitoring: Monitoring
-    alerts: Alerts
-    aws: Aws
-    webhooks: Webhooks = field(default_factory=lambda: read(Webhooks))
-    gateway: Gateway = field(default_factory=lambda: read(Gateway))
-    kafka: Kafka = field(default_factory=lambda: read(Kafka))
-    kafka_connect: KafkaConnect = field(default_factory=lambda: read(KafkaConnect))
-    events_worker: EventsWorker = field(default_factory=lambda: read(EventsWorker))
-    availability: Availability = field(default_factory=lambda: read(Availability))
-    alerting: Alerting = field(default_factory=lambda: read(Alerting))
-    postgres_operator: PostgresOperator = field(default_factory=lambda: read(PostgresOperator))
-    backups: Backups = field(default_factory=lambda: read(Backups))
-    move: Move = field(default_factory=lambda: read(Move))
+    images: ImageSettings
+    operators: OperatorSettings
+    network: NetworkSettings
+    storage: StorageSettings
+    rabbitmq: RabbitmqSettings
+    redis: RedisSettings
+    postgres: PostgresSettings
+    api: ApiSettings
+    worker: WorkerSettings
+    model: ModelSettings
+    rewards: RewardSettings
+    beat: BeatSettings
+    character: CharacterSettings
+    savers: SaverSettings
+    authz: AuthzSettings
+    logging: LoggingSettings
+    tracing: TracingSettings
+    monitoring: MonitoringSettings
+    alerts: AlertThresholdSettings
+    aws: AwsSettings
+    webhooks: WebhookSettings
+    gateway: GatewaySettings
+    kafka: KafkaSettings
+    kafka_connect: KafkaConnectSettings
+    events_worker: EventsWorkerSettings
+    availability: AvailabilitySettings
+    alerting: AlertingSettings
+    postgres_operator: PostgresOperatorSettings
+    backups: BackupSettings
+    move: MoveSettings
 
     def __post_init__(self) -> None:
         threads = (self.worker.most_replicas or self.worker.replicas) * self.worker.concurrency
@@ -178,7 +177,7 @@ class Settings:
         return bool(self.gateway.tls_secret or self.api.certificate_arn)
 
     @property
-    def own_gateway(self) -> Gateway | None:
+    def own_gateway(self) -> GatewaySettings | None:
         """The gateway's settings, or None if the cluster's gateway replaces it."""
         return None if self.network.gateway_namespace else self.gateway
 
@@ -243,7 +242,7 @@ def load() -> Settings:
 
 def read_all() -> Settings:
     """Reads all groups of settings, without the checks of a running program. Raises ``SettingsError``."""
-    availability = read(Availability)
+    availability = read(AvailabilitySettings)
     read_groups: dict[str, Any] = {
         name: availability.with_minimum_replicas(read(group)) for name, group in groups().items()
     }
@@ -277,7 +276,7 @@ def _load_balancer_warnings(settings: Settings) -> Iterator[str]:
 
 
 def read(group: type[AnyGroup]) -> AnyGroup:
-    """Reads one group of settings, such as ``Rabbitmq``, without the others. Raises ``SettingsError``."""
+    """Reads one group of settings, such as ``RabbitmqSettings``, without the others. Raises ``SettingsError``."""
     return group(**group.values(pulumi.Config(CONFIG_NAMESPACE)))
 
 

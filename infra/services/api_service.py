@@ -8,7 +8,7 @@ from ipaddress import ip_network
 
 from ..application import ANSWER_SECONDS, BODY_SECONDS, IDLE_SECONDS
 from ..config.network import CLUSTER_IP, LOAD_BALANCER, cidrs
-from ..config.services import AWS_ANNOTATION, AWS_CONTROLLER, Api
+from ..config.services import AWS_ANNOTATION, AWS_CONTROLLER, ApiSettings
 from ..library.kubernetes.flows import ANYWHERE
 from ..library.kubernetes.probes import Port
 from ..library.kubernetes.workload import Exposure
@@ -29,7 +29,7 @@ IP_TARGET_START_MINUTES = 5
 
 
 def build_service_exposure(
-    api: Api, target: Port, *, on_aws: bool, pods_end_tls: bool = False, high_availability: bool = False
+    api: ApiSettings, target: Port, *, on_aws: bool, pods_end_tls: bool = False, high_availability: bool = False
 ) -> Exposure:
     """With TLS, only port 443 is open: on port 80, a client would send its token before it could be redirected."""
     port = HTTPS_PORT if pods_end_tls or api.certificate_arn else HTTP_PORT
@@ -74,13 +74,13 @@ def _connection_annotations() -> dict[str, str]:
     }
 
 
-def _scheme_annotations(api: Api) -> dict[str, str]:
+def _scheme_annotations(api: ApiSettings) -> dict[str, str]:
     """Sets a scheme only on request, because a change makes the AWS Load Balancer Controller replace the balancer."""
     scheme = {"scheme": api.scheme} if api.scheme else {}
     return scheme | ({"internal": "true"} if api.scheme == "internal" else {})
 
 
-def _tls_annotations(api: Api, *, pods_end_tls: bool) -> dict[str, str]:
+def _tls_annotations(api: ApiSettings, *, pods_end_tls: bool) -> dict[str, str]:
     if not api.certificate_arn:
         return {}
     # Both policies refuse versions below TLS 1.2. A Classic Load Balancer knows only the second one.
@@ -92,7 +92,7 @@ def _tls_annotations(api: Api, *, pods_end_tls: bool) -> dict[str, str]:
     }
 
 
-def _source_ranges(api: Api, *, on_aws: bool) -> tuple[str, ...]:
+def _source_ranges(api: ApiSettings, *, on_aws: bool) -> tuple[str, ...]:
     """Returns the source ranges; empty means any address. AWS rejects IPv6 ranges on an IPv4-only load balancer."""
     ranges = cidrs("clientCidrs", api.client_cidrs or ANYWHERE)
     if ANYWHERE in ranges:

@@ -7,8 +7,8 @@ import pulumi
 from pulumi_kubernetes.core import v1 as core
 
 from ..application import topology
-from ..config.cluster import Images
-from ..config.services import Beat, Replicated
+from ..config.cluster import ImageSettings
+from ..config.services import BeatSettings, Replicated
 from ..library.engine.errors import SettingsError
 from ..library.kubernetes.credentials import FINGERPRINT, fingerprint
 from ..library.kubernetes.placement import fast_eviction_tolerations
@@ -34,7 +34,7 @@ _CROWDED_START_SECONDS = 300
 
 @dataclass(frozen=True, kw_only=True)
 class AppPodArgs(PodArgs):
-    images: Images
+    images: ImageSettings
     image: str = field(init=False)
     pull_policy: str = field(init=False)
 
@@ -109,7 +109,7 @@ def service_args(
     args: OnPlatform,
     application: str,
     name: str,
-    settings: Replicated | Beat,
+    settings: Replicated | BeatSettings,
     *,
     command: Sequence[str] | None = None,
     env: Sequence[core.EnvVarArgs],

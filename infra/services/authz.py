@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 import pulumi
 
-from ..config.services import Authz as AuthzSettings
+from ..config.services import AuthzSettings
 from ..library.kubernetes.probes import Port
 from ..library.kubernetes.workload import CACHE, KEEP_ALL, Exposure
 from .app_service import AppService, AppServiceArgs, OnPlatform, service_args

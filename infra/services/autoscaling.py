@@ -7,7 +7,7 @@ from typing import Any
 import pulumi
 
 from ..application import topology
-from ..config.services import HPA, KEDA, Api, Worker
+from ..config.services import HPA, KEDA, ApiSettings, WorkerSettings
 from ..library.kubernetes.autoscaling import (
     COUNTER_TAGS,
     Scaled,
@@ -28,8 +28,8 @@ COUNTER = "scan-worker-scaler"
 @dataclass(frozen=True, kw_only=True)
 class AutoscalingArgs:
     namespace: str
-    api: Api
-    worker: Worker
+    api: ApiSettings
+    worker: WorkerSettings
     cluster: Mapping[str, pulumi.Input[str]]
     broker_host: str
 
@@ -60,7 +60,7 @@ class Autoscaling(pulumi.ComponentResource):
         self.register_outputs({})
 
 
-def _scale_target(component: str, settings: Api | Worker, args: AutoscalingArgs) -> Scaled:
+def _scale_target(component: str, settings: ApiSettings | WorkerSettings, args: AutoscalingArgs) -> Scaled:
     return Scaled(
         name=component,
         namespace=args.namespace,
@@ -70,7 +70,7 @@ def _scale_target(component: str, settings: Api | Worker, args: AutoscalingArgs)
     )
 
 
-def scaled_object_spec(component: str, settings: Worker, broker_host: str) -> dict[str, Any]:
+def scaled_object_spec(component: str, settings: WorkerSettings, broker_host: str) -> dict[str, Any]:
     """Returns the ScaledObject's spec, for programs that declare the object themselves."""
     counted = trigger(component, settings.messages_per_pod, broker_host)
     return queue_length_spec(component, settings.replicas, settings.max_replicas, counted)

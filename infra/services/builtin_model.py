@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from ..config.services import Model
+from ..config.services import ModelSettings
 from ..library.kubernetes.credentials import plain_env
 from ..library.kubernetes.probes import METRICS, Port
 from ..library.kubernetes.workload import KEEP_ALL, NAMES_SETTLE_SECONDS, Exposure, Probes
@@ -31,7 +31,7 @@ def base_url(namespace: str, *, high_availability: bool = False) -> str:
     return f"http://{name}.{namespace}.svc:{HTTP.number}/v1"
 
 
-def build_server_args(args: OnPlatform, model: Model) -> AppServiceArgs:
+def build_server_args(args: OnPlatform, model: ModelSettings) -> AppServiceArgs:
     platform = args.platform
     service = declared.BY_NAME[SERVICE]
     return AppServiceArgs(

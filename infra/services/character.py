@@ -7,8 +7,7 @@ import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs
 
 from ..application import topology
-from ..config.services import Character as CharacterSettings
-from ..config.services import Savers
+from ..config.services import CharacterSettings, SaverSettings
 from ..library.kubernetes.credentials import plain_env
 from ..library.kubernetes.probes import Port
 from ..library.kubernetes.workload import CACHE, KEEP_ALL, NAMES_SETTLE_SECONDS, ROUTES_SETTLE_SECONDS, Exposure
@@ -30,7 +29,7 @@ GRPC = Port(name="grpc", number=50051)
 @dataclass(frozen=True, kw_only=True)
 class CharacterArgs(OnPlatform):
     service: CharacterSettings
-    savers: Savers
+    savers: SaverSettings
 
 
 class Character(pulumi.ComponentResource):

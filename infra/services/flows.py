@@ -11,11 +11,11 @@ from typing import cast
 from urllib.parse import urlsplit
 
 from ..application import topology
-from ..config.cluster import Rabbitmq, parse_dns_servers
-from ..config.gateway import Gateway
-from ..config.kafka import Kafka, addresses
-from ..config.network import LOAD_BALANCER, Network, cidrs, client_ranges, port_numbers
-from ..config.services import Model, Tracing
+from ..config.cluster import RabbitmqSettings, parse_dns_servers
+from ..config.gateway import GatewaySettings
+from ..config.kafka import KafkaSettings, addresses
+from ..config.network import LOAD_BALANCER, NetworkSettings, cidrs, client_ranges, port_numbers
+from ..config.services import ModelSettings, TracingSettings
 from ..library.kubernetes import operators
 from ..library.kubernetes.cluster import Cluster, Operators
 from ..library.kubernetes.flows import (
@@ -121,9 +121,9 @@ MEASURED = (
 
 
 def flows(
-    network: Network,
-    model: Model,
-    tracing: Tracing,
+    network: NetworkSettings,
+    model: ModelSettings,
+    tracing: TracingSettings,
     *,
     amqp_port: int,
     keda: bool,
@@ -132,10 +132,10 @@ def flows(
     own_prometheus: bool,
     topology_webhooks: bool = False,
     postgres_host: str = "",
-    own_gateway: Gateway | None = None,
+    own_gateway: GatewaySettings | None = None,
     webhook_private_cidrs: str = "",
-    events: Kafka | None = None,
-    broker: Rabbitmq | None = None,
+    events: KafkaSettings | None = None,
+    broker: RabbitmqSettings | None = None,
     high_availability: bool = False,
     releases: OperatorReleases = DEFAULT_RELEASES,
 ) -> tuple[Flow, ...]:
@@ -172,7 +172,9 @@ def flows(
     return tuple(_adapt_to_existing_components(needed, broker, releases) if broker else needed)
 
 
-def _adapt_to_existing_components(rows: Iterable[Flow], broker: Rabbitmq, releases: OperatorReleases) -> Iterator[Flow]:
+def _adapt_to_existing_components(
+    rows: Iterable[Flow], broker: RabbitmqSettings, releases: OperatorReleases
+) -> Iterator[Flow]:
     """Adapts the rows to existing operators and brokers. Their owner is responsible for their other connections."""
     others = set() if broker.own_operators else {CLUSTER_OPERATOR, TOPOLOGY_OPERATOR}
     if broker.existing:
@@ -190,7 +192,7 @@ def _adapt_to_existing_components(rows: Iterable[Flow], broker: Rabbitmq, releas
 
 
 def broker_flows(
-    network: Network,
+    network: NetworkSettings,
     clients: Iterable[Pods],
     *,
     amqp_port: int = rabbitmq.AMQP_PORT,
@@ -211,7 +213,9 @@ def broker_flows(
     yield from from_cluster_operator(releases, BROKERS)
 
 
-def _store_flows(network: Network, postgres_host: str, *, own_redis: bool, own_postgres: bool) -> Iterator[Flow]:
+def _store_flows(
+    network: NetworkSettings, postgres_host: str, *, own_redis: bool, own_postgres: bool
+) -> Iterator[Flow]:
     outside = Addresses(cidrs("storeCidrs", network.store_cidrs))
     for client in _clients_of(topology.Server.REDIS):
         yield Flow(client, REDIS if own_redis else outside, (redis.PORT,))
@@ -222,7 +226,7 @@ def _store_flows(network: Network, postgres_host: str, *, own_redis: bool, own_p
         )
 
 
-def _list_model_flows(network: Network, model: Model) -> Iterator[Flow]:
+def _list_model_flows(network: NetworkSettings, model: ModelSettings) -> Iterator[Flow]:
     """Yields the connections to the model, and those that download an ``image_url``."""
     outside = cidrs("modelCidrs", network.model_cidrs)
     for client in _clients_of(topology.Server.MODEL):
@@ -255,7 +259,9 @@ def _list_webhook_flows(private: str) -> Iterator[Flow]:
         yield Flow(WEBHOOK_WORKER, Addresses(cidrs("webhookPrivateCidrs", private)), (443,))
 
 
-def _list_event_flows(network: Network, settings: Kafka, *, pods_pass_requests_on: bool) -> Iterator[Flow]:
+def _list_event_flows(
+    network: NetworkSettings, settings: KafkaSettings, *, pods_pass_requests_on: bool
+) -> Iterator[Flow]:
     yield Flow(OUTBOX, CONNECT, (kafka_connect.REST.number,))
     if pods_pass_requests_on:
         yield Flow(CONNECT, CONNECT, (kafka_connect.REST.number,))
@@ -273,7 +279,7 @@ def _list_event_flows(network: Network, settings: Kafka, *, pods_pass_requests_o
         yield from _kubernetes_api_flows(network, STRIMZI)
 
 
-def _list_client_flows(network: Network, own_gateway: Gateway | None) -> Iterator[Flow]:
+def _list_client_flows(network: NetworkSettings, own_gateway: GatewaySettings | None) -> Iterator[Flow]:
     if network.gateway_namespace:
         others = Namespace(network.gateway_namespace)
         yield Flow(others, API, (scan.HTTP.number,))
@@ -297,7 +303,7 @@ def _list_client_flows(network: Network, own_gateway: Gateway | None) -> Iterato
             yield _flow_to_url(GATEWAY, own_gateway.jwks_uri, outside, network.jwks_pod_port)
 
 
-def _client_addresses(network: Network, *, has_issuer: bool) -> tuple[str, ...]:
+def _client_addresses(network: NetworkSettings, *, has_issuer: bool) -> tuple[str, ...]:
     """Returns the source addresses that pods see. Behind a load balancer, these are mostly its own or a node's."""
     ranges = client_ranges(network.client_cidrs, network.api_service_type, has_issuer=has_issuer)
     if network.api_service_type == LOAD_BALANCER and ANYWHERE not in ranges:
@@ -305,7 +311,9 @@ def _client_addresses(network: Network, *, has_issuer: bool) -> tuple[str, ...]:
     return ranges
 
 
-def _list_metrics_flows(network: Network, releases: OperatorReleases, *, own_prometheus: bool) -> Iterator[Flow]:
+def _list_metrics_flows(
+    network: NetworkSettings, releases: OperatorReleases, *, own_prometheus: bool
+) -> Iterator[Flow]:
     client = PROMETHEUS if own_prometheus else Namespace(network.prometheus_namespace)
     read = {CLUSTER_OPERATOR: (releases.cluster.metrics.port,), TOPOLOGY_OPERATOR: (releases.topology.metrics.port,)}
     for server, ports in MEASURED:
@@ -314,13 +322,13 @@ def _list_metrics_flows(network: Network, releases: OperatorReleases, *, own_pro
         yield Flow(PROMETHEUS, PROMETHEUS_OPERATOR, (targets.PROMETHEUS_OPERATOR_PORT,))
 
 
-def _kubernetes_api_flows(network: Network, clients: Iterable[Pods]) -> Iterator[Flow]:
+def _kubernetes_api_flows(network: NetworkSettings, clients: Iterable[Pods]) -> Iterator[Flow]:
     server = Addresses(cidrs("kubernetesApiCidrs", network.kubernetes_api_cidrs))
     for client in clients:
         yield Flow(client, server, port_numbers("kubernetesApiPorts", network.kubernetes_api_ports))
 
 
-def dns_servers(network: Network) -> DnsServers:
+def dns_servers(network: NetworkSettings) -> DnsServers:
     return parse_dns_servers(network.dns_pods, network.dns_cidrs, network.dns_ports)
 
 
@@ -338,7 +346,7 @@ def _flow_to_url(client: Pods, address: str, outside: tuple[str, ...], pod_port:
     return Flow(client, server, ((isinstance(server, Namespace) and pod_port) or port,))
 
 
-def _list_tracing_flows(network: Network, tracing: Tracing) -> Iterator[Flow]:
+def _list_tracing_flows(network: NetworkSettings, tracing: TracingSettings) -> Iterator[Flow]:
     """Yields the connections to the trace collector, if one is set."""
     if tracing.endpoint:
         for client in _SEND_TRACES:

@@ -24,7 +24,7 @@ from ..application import (
 from ..application import HEALTH_TLS_PORT as _HEALTH_TLS_PORT
 from ..application import Certificate as _Certificate
 from ..application import Gateway as Configuration
-from ..config.gateway import Gateway as GatewaySettings
+from ..config.gateway import GatewaySettings
 from ..library.kubernetes.credentials import fingerprint
 from ..library.kubernetes.disruption import one_at_a_time
 from ..library.kubernetes.dns import build_dns_config

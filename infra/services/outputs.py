@@ -4,7 +4,7 @@ import pulumi
 from pulumi_kubernetes.core.v1 import Service
 from pulumi_kubernetes.core.v1.outputs import ServiceSpec, ServiceStatus
 
-from ..config.gateway import Gateway
+from ..config.gateway import GatewaySettings
 from ..library.rabbitmq.cluster import MANAGEMENT_PORT
 from .api_service import HTTP_PORT, HTTPS_PORT
 from .namespaces import RABBITMQ, SCAN
@@ -19,7 +19,11 @@ WITH_TOKEN = '-H "Authorization: Bearer $TOKEN"'
 
 
 def exports(
-    scan_api: Service, broker: str, gateway: Gateway | None = None, public_url: str = "", namespace: str = RABBITMQ
+    scan_api: Service,
+    broker: str,
+    gateway: GatewaySettings | None = None,
+    public_url: str = "",
+    namespace: str = RABBITMQ,
 ) -> dict[str, pulumi.Input[str]]:
     """Returns the stack's outputs. ``broker`` and ``namespace`` identify the RabbitmqCluster and its Secret.
 
@@ -53,7 +57,7 @@ def format_port_forward(port: int, *, pods_end_tls: bool) -> str:
     return f"kubectl -n {SCAN} port-forward svc/{API} {local_port}:{port}"
 
 
-def users_of(gateway: Gateway) -> str:
+def users_of(gateway: GatewaySettings) -> str:
     if gateway.issuer:
         return f"Anyone with a token from {gateway.issuer} for the audience {gateway.audience}"
     callers = f"Anyone in {', '.join(gateway.client_ranges)}" if gateway.client_ranges else "Only a port-forward"

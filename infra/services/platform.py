@@ -7,9 +7,9 @@ import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs, Secret
 
 from ..application import topology
-from ..config.cluster import Images, Rabbitmq
+from ..config.cluster import ImageSettings, RabbitmqSettings
 from ..config.kafka import KAFKA, RABBITMQ
-from ..config.settings import Postgres, Redis
+from ..config.settings import PostgresSettings, RedisSettings
 from ..library.kubernetes.credentials import plain_env, secret, secret_env
 from ..library.kubernetes.labels import metadata_of
 from ..library.rabbitmq import cluster as rabbitmq
@@ -25,12 +25,12 @@ POSTGRES_SECRET = "postgres"
 
 @dataclass(frozen=True, kw_only=True)
 class Platform:
-    images: Images
+    images: ImageSettings
     log_level: str
     otlp_endpoint: str
-    rabbitmq: Rabbitmq
-    redis: Redis
-    postgres: Postgres
+    rabbitmq: RabbitmqSettings
+    redis: RedisSettings
+    postgres: PostgresSettings
     rabbitmq_host: str
     redis_host: pulumi.Input[str]
     redis_tls: bool
@@ -54,7 +54,7 @@ def broker_env(platform: Platform, service: str) -> list[EnvVarArgs]:
 
 
 def connection_env(
-    user: User, host: pulumi.Input[str], settings: Rabbitmq, vhost: str = topology.VHOST
+    user: User, host: pulumi.Input[str], settings: RabbitmqSettings, vhost: str = topology.VHOST
 ) -> list[EnvVarArgs]:
     address = {"RABBITMQ_HOST": host, "RABBITMQ_PORT": str(rabbitmq.amqp_port(settings)), "RABBITMQ_VHOST": vhost}
     tls = {"RABBITMQ_CA_FILE": f"{broker_trust.FOLDER}/{broker_trust.KEY}"} if settings.tls_ca else {}

@@ -4,8 +4,7 @@ from dataclasses import dataclass
 
 import pulumi
 
-from ..config.services import Api, Beat
-from ..config.services import Rewards as RewardsSettings
+from ..config.services import ApiSettings, BeatSettings, RewardSettings
 from ..library.kubernetes.credentials import plain_env
 from ..library.kubernetes.workload import NEVER_TWO
 from .app_service import AppService, AppServiceArgs, OnPlatform, service_args
@@ -20,9 +19,9 @@ BEAT = "celery-beat"
 
 @dataclass(frozen=True, kw_only=True)
 class RewardsArgs(OnPlatform):
-    api: Api
-    worker: RewardsSettings
-    beat: Beat
+    api: ApiSettings
+    worker: RewardSettings
+    beat: BeatSettings
     character_host: str
 
 

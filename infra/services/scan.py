@@ -7,8 +7,8 @@ import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs, Service
 
 from ..application import Address, model_timeout
-from ..config.gateway import Gateway as GatewaySettings
-from ..config.services import Api, Model, Webhooks, Worker
+from ..config.gateway import GatewaySettings
+from ..config.services import ApiSettings, ModelSettings, WebhookSettings, WorkerSettings
 from ..library.kubernetes.credentials import plain_env, secret_env
 from ..library.kubernetes.labels import metadata_of, selector
 from ..library.kubernetes.probes import Port
@@ -40,12 +40,12 @@ MODEL_KEY = "apiKey"
 
 @dataclass(frozen=True, kw_only=True)
 class ScanArgs(OnPlatform):
-    api: Api
-    worker: Worker
-    model: Model
+    api: ApiSettings
+    worker: WorkerSettings
+    model: ModelSettings
     character_host: str = f"{character.SERVICE}.{namespaces.CHARACTER}.svc"
     """The hostname of Character, which serves users' histories and rewards."""
-    webhooks: Webhooks | None = None
+    webhooks: WebhookSettings | None = None
     """If None, the API accepts no webhook URLs, and the program must not declare ``Webhooks``."""
     gateway: GatewaySettings | None = None
     """If None, clients or the cluster's gateway call the API pods directly."""
@@ -186,12 +186,12 @@ def worker_args(args: ScanArgs) -> AppServiceArgs:
     return replace(service, grace_seconds=GRACE_SECONDS + extra_seconds)
 
 
-def _timeout_env(model: Model) -> list[EnvVarArgs]:
+def _timeout_env(model: ModelSettings) -> list[EnvVarArgs]:
     is_default = model.timeout_seconds == model_timeout.DEFAULT_SECONDS
     return plain_env({} if is_default else {"MODEL_TIMEOUT_SECONDS": str(model.timeout_seconds)})
 
 
-def _request_fields_env(model: Model) -> list[EnvVarArgs]:
+def _request_fields_env(model: ModelSettings) -> list[EnvVarArgs]:
     fields = "" if model.is_builtin else model.request_fields
     return plain_env({"MODEL_REQUEST_FIELDS": fields} if fields else {})
 
@@ -200,7 +200,9 @@ def _choose_downloader(args: ScanArgs) -> str:
     return args.model.downloader or ("worker" if args.worker_reaches_internet else "none")
 
 
-def model_env(model: Model, namespace: str = namespaces.SCAN, *, high_availability: bool = False) -> list[EnvVarArgs]:
+def model_env(
+    model: ModelSettings, namespace: str = namespaces.SCAN, *, high_availability: bool = False
+) -> list[EnvVarArgs]:
     address = {"MODEL_BASE_URL": model.base_url, "MODEL_VISION": model.vision, "MODEL_ANSWER": model.answer}
     if model.is_builtin:
         return plain_env(
@@ -209,6 +211,6 @@ def model_env(model: Model, namespace: str = namespaces.SCAN, *, high_availabili
     return [*plain_env(address), secret_env("MODEL_API_KEY", MODEL_SECRET, MODEL_KEY)]
 
 
-def state_env(api: Api) -> list[EnvVarArgs]:
+def state_env(api: ApiSettings) -> list[EnvVarArgs]:
     """Returns the variables for every service that writes a scan's state."""
     return plain_env({"STATE_TTL_SECONDS": str(api.state_ttl_seconds)})

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs
 
-from ..config.services import Webhooks as WebhooksSettings
+from ..config.services import WebhookSettings
 from ..config.settings import read
 from ..library.kubernetes.credentials import plain_env, secret_env
 from .app_service import AppService, AppServiceArgs, OnPlatform, service_args
@@ -19,7 +19,7 @@ SECRET_KEY = "secret"
 
 @dataclass(frozen=True, kw_only=True)
 class WebhooksArgs(OnPlatform):
-    worker: WebhooksSettings
+    worker: WebhookSettings
 
 
 class Webhooks(pulumi.ComponentResource):
@@ -40,7 +40,7 @@ def _declare_default_worker(
     itself later.
     """
     if WORKER in args.platform.users:
-        worker = read(WebhooksSettings)
+        worker = read(WebhookSettings)
         secret = credentials.secret(SECRET, {SECRET_KEY: worker.secret})
         Webhooks(
             "webhooks",
@@ -60,7 +60,7 @@ def worker_args(args: WebhooksArgs) -> AppServiceArgs:
     )
 
 
-def webhooks_env(settings: WebhooksSettings) -> list[EnvVarArgs]:
+def webhooks_env(settings: WebhookSettings) -> list[EnvVarArgs]:
     """Returns the variables for services that validate webhook URLs and derive users' signing secrets."""
     private = plain_env({"WEBHOOK_PRIVATE_CIDRS": settings.private_cidrs})
     return [secret_env("WEBHOOK_SECRET", SECRET, SECRET_KEY), *private]

@@ -32,7 +32,7 @@ from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError
 from eco2._project.program_code import find_calls, serves_static_files
 from eco2._project.stack_file import qualify_setting_key
-from infra.config.cluster import REQUIRED, Images
+from infra.config.cluster import REQUIRED, ImageSettings
 from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.manifests import KubernetesObject, Manifest, ManifestError
 from infra.library.monitoring.operator import RELOADER_FLAG
@@ -57,7 +57,7 @@ _parsing = threading.Lock()
 
 def required_image_keys(stack: Stack) -> list[str]:
     """Returns the full keys of the images that the stack runs. Raises ``SettingsError``."""
-    settings = (key.name for _, key in Images.keys().values() if key.name.endswith("Image"))
+    settings = (key.name for _, key in ImageSettings.keys().values() if key.name.endswith("Image"))
     # A setting may be for a component that the program declares in a module that we do not read.
     chosen = [] if stack.is_eco2 else [key for key in settings if stack.is_chosen(key) and stack.get(key)]
     return list(dict.fromkeys([*_list_program_image_keys(stack), *map(qualify_setting_key, chosen)]))

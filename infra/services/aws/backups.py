@@ -7,7 +7,7 @@ from typing import Any
 import pulumi
 from pulumi_aws import eks, iam, s3
 
-from ...config.backups import Backups
+from ...config.backups import BackupSettings
 from ..namespaces import POSTGRES as NAMESPACE
 from ..postgres.move import CLUSTER as SERVICE_ACCOUNT
 from .iam import MANAGED, TAGS, trust_of_pods
@@ -27,7 +27,7 @@ Statement = dict[str, Any]
 @dataclass(frozen=True, kw_only=True)
 class AwsBackupsArgs:
     cluster_name: str
-    settings: Backups
+    settings: BackupSettings
     protect: bool
 
 

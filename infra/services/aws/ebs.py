@@ -7,7 +7,7 @@ from pulumi_aws.eks import Addon, AddonPodIdentityAssociationArgs
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 from pulumi_kubernetes.storage.v1 import StorageClass
 
-from ...config.aws import Aws
+from ...config.aws import AwsSettings
 from ...library.kubernetes.labels import labels
 from .iam import MANAGED, TAGS, service_role, trust_of_pods
 
@@ -18,7 +18,7 @@ SERVICE_ACCOUNT = "ebs-csi-controller-sa"
 
 @dataclass(frozen=True, kw_only=True)
 class EbsArgs:
-    settings: Aws
+    settings: AwsSettings
     storage_class: str
 
 

@@ -6,9 +6,9 @@ from functools import partial
 import pulumi
 from pulumi_aws.elasticache import ParameterGroup, ParameterGroupParameterArgs, ReplicationGroup, SubnetGroup
 
-from ...config.aws import ROTATE, Aws
+from ...config.aws import ROTATE, AwsSettings
 from ...config.checks import check_store_password
-from ...config.settings import Redis
+from ...config.settings import RedisSettings
 from ...library.stores.redis import PORT
 from .iam import TAGS
 from .private_access import private_access
@@ -22,8 +22,8 @@ PASSWORD_CHECK = partial(check_store_password, "redisPassword", refused="._~+/="
 
 @dataclass(frozen=True, kw_only=True)
 class ElastiCacheArgs:
-    settings: Aws
-    redis: Redis
+    settings: AwsSettings
+    redis: RedisSettings
     protect: bool
 
 

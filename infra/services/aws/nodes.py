@@ -5,7 +5,7 @@ from dataclasses import dataclass
 import pulumi
 from pulumi_aws import ec2, eks
 
-from ...config.aws import Aws
+from ...config.aws import AwsSettings
 from ...library.engine.errors import SettingsError
 from ...library.kubernetes.placement import DOMAIN
 from .iam import MANAGED, TAGS, service_role, trust
@@ -18,7 +18,7 @@ _SCALE_MINUTES, _NODE_MINUTES = 30, 20
 
 @dataclass(frozen=True, kw_only=True)
 class DataNodesArgs:
-    settings: Aws
+    settings: AwsSettings
     domain: str
     brokers: int
 

@@ -3,11 +3,11 @@
 import pulumi
 from pulumi_aws.ec2 import SecurityGroup, SecurityGroupIngressArgs
 
-from ...config.aws import Aws
+from ...config.aws import AwsSettings
 from .iam import TAGS
 
 
-def private_access(name: str, port: int, settings: Aws, opts: pulumi.ResourceOptions) -> SecurityGroup:
+def private_access(name: str, port: int, settings: AwsSettings, opts: pulumi.ResourceOptions) -> SecurityGroup:
     """Creates a security group that admits the cluster on one port and allows no outbound connections."""
     return SecurityGroup(
         name,

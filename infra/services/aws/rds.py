@@ -7,9 +7,9 @@ from functools import partial
 import pulumi
 from pulumi_aws.rds import Instance, ParameterGroup, ParameterGroupParameterArgs, SubnetGroup
 
-from ...config.aws import Aws
+from ...config.aws import AwsSettings
 from ...config.checks import check_store_password
-from ...config.settings import Postgres
+from ...config.settings import PostgresSettings
 from ...library.engine.errors import SettingsError
 from ...library.kubernetes.changes import Change
 from ...library.kubernetes.hooks import Inputs, create_before_update_hook
@@ -31,8 +31,8 @@ BACKUP_DAYS = 14
 
 @dataclass(frozen=True, kw_only=True)
 class RdsArgs:
-    settings: Aws
-    postgres: Postgres
+    settings: AwsSettings
+    postgres: PostgresSettings
     protect: bool
 
     def __post_init__(self) -> None:

@@ -3,7 +3,7 @@
 from pulumi_kubernetes.core.v1 import EnvVarArgs
 
 from ...application import topology
-from ...config.kafka import Kafka
+from ...config.kafka import KafkaSettings
 from ...library.kubernetes.credentials import secret_env
 from .. import namespaces
 from .strimzi import AUTHORITY, BOOTSTRAP, PORT, Access
@@ -33,15 +33,15 @@ ACCOUNTS = {
 """The minimum permissions of each client."""
 
 
-def servers(settings: Kafka) -> str:
+def servers(settings: KafkaSettings) -> str:
     return settings.bootstrap or f"{BOOTSTRAP}.{namespaces.EVENTS}.svc:{PORT}"
 
 
-def has_tls(settings: Kafka) -> bool:
+def has_tls(settings: KafkaSettings) -> bool:
     return settings.is_own or bool(settings.secret)
 
 
-def identity_env(settings: Kafka, client: str) -> list[EnvVarArgs]:
+def identity_env(settings: KafkaSettings, client: str) -> list[EnvVarArgs]:
     """Returns the variables with the client's certificates for mutual TLS."""
     if not has_tls(settings):
         return []

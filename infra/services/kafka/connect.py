@@ -11,7 +11,7 @@ import pulumi
 from pulumi_kubernetes.apps import v1 as apps
 from pulumi_kubernetes.core import v1 as core
 
-from ...config.kafka import Kafka, KafkaConnect
+from ...config.kafka import KafkaConnectSettings, KafkaSettings
 from ...library.kubernetes.credentials import FINGERPRINT, fingerprint, plain_env, secret_env
 from ...library.kubernetes.disruption import one_at_a_time
 from ...library.kubernetes.labels import metadata_of, selector
@@ -38,8 +38,8 @@ AS_TEXT = "org.apache.kafka.connect.storage.StringConverter"
 
 @dataclass(frozen=True, kw_only=True)
 class ConnectArgs(OnPlatform):
-    kafka: Kafka
-    connect: KafkaConnect
+    kafka: KafkaSettings
+    connect: KafkaConnectSettings
 
 
 class Connect(pulumi.ComponentResource):
@@ -118,7 +118,7 @@ def _build_takeover_env() -> list[core.EnvVarArgs]:
     ]
 
 
-def environment(kafka: Kafka) -> dict[str, str]:
+def environment(kafka: KafkaSettings) -> dict[str, str]:
     """Returns the variables that the image turns into Kafka Connect's configuration."""
     copies = str(kafka.copies)
     return {

@@ -7,9 +7,9 @@ import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs
 
 from ...application import topology
-from ...config.cluster import Storage
-from ...config.kafka import EventsWorker
-from ...config.services import Api
+from ...config.cluster import StorageSettings
+from ...config.kafka import EventsWorkerSettings
+from ...config.services import ApiSettings
 from ...library.kubernetes import network
 from ...library.kubernetes.credentials import FINGERPRINT, fingerprint, plain_env
 from ...library.kubernetes.placement import fast_eviction_tolerations
@@ -27,9 +27,9 @@ from .strimzi import Strimzi, StrimziArgs
 
 @dataclass(frozen=True, kw_only=True)
 class KafkaArgs(ConnectArgs):
-    storage: Storage
-    worker: EventsWorker
-    api: Api
+    storage: StorageSettings
+    worker: EventsWorkerSettings
+    api: ApiSettings
     character_host: str
 
 

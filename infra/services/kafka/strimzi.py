@@ -10,8 +10,8 @@ from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 from pulumi_kubernetes.networking.v1 import NetworkPolicyPeerArgs
 
 from ...application import topology
-from ...config.cluster import Storage
-from ...config.kafka import Kafka as KafkaSettings
+from ...config.cluster import StorageSettings
+from ...config.kafka import KafkaSettings
 from ...library.kubernetes import priority
 from ...library.kubernetes.changes import Change, describe_object
 from ...library.kubernetes.conditions import TIMEOUTS, wait_for
@@ -65,7 +65,7 @@ class Access:
 class StrimziArgs:
     namespace: str
     settings: KafkaSettings
-    storage: Storage
+    storage: StorageSettings
     accounts: Mapping[str, Sequence[Access]]
     """The ACL rules by user name. Each user's Secret has the same name."""
     clients: Sequence[NetworkPolicyPeerArgs] = ()

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 import pulumi
 
 from ...application import topology
-from ...config.monitoring import Alerts
+from ...config.monitoring import AlertThresholdSettings
 from ...library.engine.inputs import derive
 from ...library.monitoring.brokers import (
     certificate_expiry_alert,
@@ -38,7 +38,7 @@ GATEWAY_ERRORS = 0.05
 @dataclass(frozen=True, kw_only=True)
 class AlertRulesArgs:
     namespace: pulumi.Input[str]
-    settings: Alerts
+    settings: AlertThresholdSettings
     brokers: int
     release: str = RELEASE
     further: Mapping[str, Sequence[Rule]] = field(default_factory=dict)
@@ -79,7 +79,9 @@ def _label_with_namespace(groups: Mapping[str, Sequence[Rule]], namespace: str) 
     return {name: list(map(label, rules)) for name, rules in groups.items()}
 
 
-def build_groups(settings: Alerts, brokers: int, broker: str, watched: Sequence[str]) -> dict[str, Sequence[Rule]]:
+def build_groups(
+    settings: AlertThresholdSettings, brokers: int, broker: str, watched: Sequence[str]
+) -> dict[str, Sequence[Rule]]:
     target_down = replace(TARGET_DOWN, expr=f'up{{namespace=~"{"|".join(watched)}"}} == 0') if watched else TARGET_DOWN
     return {
         "eco2-records": queries.records(),
@@ -119,7 +121,7 @@ MODEL = (
 )
 
 
-def load(settings: Alerts) -> Iterator[Alert]:
+def load(settings: AlertThresholdSettings) -> Iterator[Alert]:
     yield warning(
         name="QueueTooLong",
         expr=f"{messages_in(queries.WORK_QUEUES)} > ${{threshold}}",
@@ -162,7 +164,7 @@ def load(settings: Alerts) -> Iterator[Alert]:
     )
 
 
-def messages(settings: Alerts) -> Iterator[Alert]:
+def messages(settings: AlertThresholdSettings) -> Iterator[Alert]:
     yield warning(
         name="DeadLetters",
         expr=f"{messages_in(queries.DEAD_LETTERS_FOR_PEOPLE)} > 0",
@@ -218,7 +220,7 @@ def messages(settings: Alerts) -> Iterator[Alert]:
     )
 
 
-def events(settings: Alerts) -> Iterator[Alert]:
+def events(settings: AlertThresholdSettings) -> Iterator[Alert]:
     """Yields the Kafka alerts. They never fire without Kafka, because their metrics do not exist then."""
     waiting = f'sum by (queue) (kafka_consumer_lag{{namespace="{namespaces.EVENTS}"}})'
     saved = "sum by (queue) (rate(batch_saved_total[5m]))"

@@ -1,6 +1,6 @@
 """Generates PostgreSQL's configuration files: postgresql.conf, pg_hba.conf and /etc/passwd."""
 
-from ...config.settings import Postgres
+from ...config.settings import PostgresSettings
 from ...library.kubernetes.resources import amount
 
 PORT = 5432
@@ -16,7 +16,7 @@ LOGICAL_LOG = {"wal_level": "logical", "max_slot_wal_keep_size": "1GB"}
 """Enables logical decoding for Debezium, and caps the retained WAL so that an outage cannot fill the volume."""
 
 
-def server_config(settings: Postgres, *, clients_file: str, socket_dir: str, is_followed: bool = False) -> str:
+def server_config(settings: PostgresSettings, *, clients_file: str, socket_dir: str, is_followed: bool = False) -> str:
     lines = {
         "listen_addresses": "*",
         "port": PORT,
@@ -28,7 +28,7 @@ def server_config(settings: Postgres, *, clients_file: str, socket_dir: str, is_
     return "".join(f"{key} = '{value}'\n" for key, value in lines.items())
 
 
-def tuning_parameters(settings: Postgres) -> dict[str, str | int]:
+def tuning_parameters(settings: PostgresSettings) -> dict[str, str | int]:
     """Returns the parameters that the single server and the replicated instances share."""
     return {
         "password_encryption": "scram-sha-256",

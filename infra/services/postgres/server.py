@@ -6,8 +6,8 @@ from pathlib import Path
 import pulumi
 from pulumi_kubernetes.core import v1 as core
 
-from ...config.cluster import Images
-from ...config.settings import Postgres as PostgresSettings
+from ...config.cluster import ImageSettings
+from ...config.settings import PostgresSettings
 from ...library.kubernetes.changes import Change, describe_object, get_value_at_path
 from ...library.kubernetes.credentials import plain_env, secret_env
 from ...library.kubernetes.hooks import Inputs, create_before_update_hook
@@ -33,7 +33,7 @@ class PostgresArgs(StoreArgs):
     """To use an existing server, set ``settings.host``."""
 
     settings: PostgresSettings
-    images: Images
+    images: ImageSettings
     is_followed: bool = False
     """Whether Debezium reads the server's write-ahead log."""
 

@@ -4,7 +4,7 @@ import pulumi
 import pytest
 
 from infra.config import settings
-from infra.config.services import Api
+from infra.config.services import ApiSettings
 from infra.library.kubernetes.workload import Exposure
 from infra.services import api_service, gateway
 from tests.common.recording import RecordedResource, Recording, record
@@ -28,7 +28,7 @@ def exposure(*, pods_end_tls: bool = False, **overlay: object) -> Exposure:
     """Returns the exposure of prod with a load balancer. This saves the second that recording the stack takes."""
     config = stack_config("prod", **BALANCED | overlay)
     read = []
-    record(lambda: read.append(settings.read(Api)), config)
+    record(lambda: read.append(settings.read(ApiSettings)), config)
     on_aws = bool(config["eco2:awsClusterName"])
     return api_service.build_service_exposure(read[0], gateway.HTTP, on_aws=on_aws, pods_end_tls=pods_end_tls)
 

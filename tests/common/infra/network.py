@@ -3,9 +3,9 @@
 from collections.abc import Iterator
 from typing import Any
 
-from infra.config.gateway import Gateway
-from infra.config.network import Network
-from infra.config.services import Model, Tracing
+from infra.config.gateway import GatewaySettings
+from infra.config.network import NetworkSettings
+from infra.config.services import ModelSettings, TracingSettings
 from infra.library.kubernetes.flows import (
     Flow,
 )
@@ -17,7 +17,7 @@ from tests.common.recording import Recording
 Policy = dict[str, Any]
 
 
-def settings(**changed: Any) -> Network:
+def settings(**changed: Any) -> NetworkSettings:
     everywhere = dict.fromkeys(("client_cidrs", "kubernetes_api_cidrs", "model_cidrs"), "0.0.0.0/0")
     values: dict[str, Any] = {
         "store_cidrs": "10.0.0.0/8",
@@ -27,17 +27,17 @@ def settings(**changed: Any) -> Network:
         "keda_namespace": "keda",
         "istio": False,
     }
-    return Network(**{**everywhere, **values, **changed})
+    return NetworkSettings(**{**everywhere, **values, **changed})
 
 
-def model(url: str) -> Model:
-    return Model(base_url=url, api_key=None, vision="v", answer="a")  # type: ignore[arg-type]
+def model(url: str) -> ModelSettings:
+    return ModelSettings(base_url=url, api_key=None, vision="v", answer="a")  # type: ignore[arg-type]
 
 
-def gateway(issuer: str) -> Gateway:
+def gateway(issuer: str) -> GatewaySettings:
     keys = {"audience": "eco2", "jwks_uri": f"{issuer}/jwks.json"} if issuer else {"audience": "", "jwks_uri": ""}
     size = {"cpu_request": "1", "cpu_limit": "1", "memory_request": "1Gi", "memory_limit": "1Gi"}
-    return Gateway(replicas=1, issuer=issuer, jwks="", **keys, **size)
+    return GatewaySettings(replicas=1, issuer=issuer, jwks="", **keys, **size)
 
 
 def flow_table(
@@ -54,7 +54,7 @@ def flow_table(
     return flows(
         network,
         model(url),
-        Tracing(endpoint=otlp_endpoint),
+        TracingSettings(endpoint=otlp_endpoint),
         amqp_port=5672,
         keda=False,
         own_redis=own_stores,

@@ -7,7 +7,7 @@ import pytest
 
 from infra.config import settings
 from infra.config.keys import defaults
-from infra.config.services import Model
+from infra.config.services import ModelSettings
 from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.flows import Addresses, Flow
 from infra.services.flows import SCAN_WORKER, flows
@@ -115,7 +115,9 @@ def test_model_settings_default_without_schema_keys(monkeypatch: pytest.MonkeyPa
     for key in keys:
         monkeypatch.delitem(defaults(), key)
     assert replace(load_settings(config).model, api_key=declared.api_key) == declared
-    assert declared == Model(**{name: getattr(declared, name) for name in ("base_url", "api_key", "vision", "answer")})
+    assert declared == ModelSettings(
+        **{name: getattr(declared, name) for name in ("base_url", "api_key", "vision", "answer")}
+    )
 
 
 def test_model_url_may_have_query() -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from app.gateway.hosts import Hosts
 from infra.config import exposure, settings
-from infra.config.gateway import Gateway
+from infra.config.gateway import GatewaySettings
 from infra.library.engine.errors import SettingsError
 from tests.common.infra.api_service import ARN, AWS, BALANCED, INTERNAL, OFFICE, OPEN, WITHOUT_AWS
 from tests.common.infra.gateway import ISSUER
@@ -31,7 +31,7 @@ def load(**overlay: Any) -> None:
 
 def hosts(**overlay: Any) -> Hosts:
     read = []
-    record(lambda: read.append(settings.read(Gateway)), stack_config("prod", **overlay))
+    record(lambda: read.append(settings.read(GatewaySettings)), stack_config("prod", **overlay))
     return read[0].list_hosts("scan-api", "scan")
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from infra.config import settings
 from infra.config.gateway import INTERNAL_ANNOTATIONS, has_internal_load_balancer
-from infra.config.services import Api
+from infra.config.services import ApiSettings
 from infra.library.kubernetes.flows import Addresses, Namespace
 from infra.library.kubernetes.workload import Exposure
 from infra.services import api_service, gateway
@@ -93,7 +93,7 @@ def test_settings_and_policy_agree_on_internal_load_balancers(
     on_aws = "awsClusterName" not in overlay
     read = []
     config = stack_config("prod", **BALANCED, **overlay, apiServiceAnnotations=json.dumps(annotations))
-    record(lambda: read.append(settings.read(Api)), config)
+    record(lambda: read.append(settings.read(ApiSettings)), config)
     assert has_internal_load_balancer(read[0], on_aws=on_aws) == is_internal
 
     exposed = api_service.build_service_exposure(read[0], gateway.HTTP, on_aws=on_aws)

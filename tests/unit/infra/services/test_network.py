@@ -7,7 +7,7 @@ from typing import Any, get_type_hints
 import pytest
 
 from infra.config.keys import Key
-from infra.config.network import Network, cidrs
+from infra.config.network import NetworkSettings, cidrs
 from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.flows import (
     DNS,
@@ -200,10 +200,10 @@ def test_dns_and_api_server_egress_follow_settings(variant: Recording) -> None:
 
 def test_network_defaults_match_schema() -> None:
     schema = read_config("Pulumi.yaml")
-    keys = get_type_hints(Network, include_extras=True)
+    keys = get_type_hints(NetworkSettings, include_extras=True)
     defaults = {
         key.name: field.default
-        for field in fields(Network)
+        for field in fields(NetworkSettings)
         for key in keys[field.name].__metadata__
         if isinstance(key, Key) and field.default is not MISSING
     }
