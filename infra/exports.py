@@ -1,6 +1,5 @@
 """The names that users import from ``eco2``."""
 
-from .config.cluster import cluster_from_config
 from .library.celery.app import CeleryApp, Publisher
 from .library.celery.arguments import (
     Beat,
@@ -24,6 +23,7 @@ from .library.rabbitmq.clients import VhostClient
 from .library.rabbitmq.component import RabbitMQ
 from .library.rabbitmq.definitions import Binding, Exchange, Policy, Queue
 from .library.rabbitmq.vhost import Vhost
+from .library.settings.cluster import cluster_from_config
 from .library.stores.component import Redis
 
 __all__ = [

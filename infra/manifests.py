@@ -16,8 +16,8 @@ import yaml
 
 from eco2._project.stack_file import CLUSTER, PROMETHEUS, TOPOLOGY, find_stack_file, manifests_to_pin
 
-from .config.keys import defaults
 from .library.kubernetes.manifests import PROJECT_ROOT, Manifest, ManifestError, digest, find_project_root
+from .library.settings.keys import defaults
 
 PINNED_KEYS = (CLUSTER, TOPOLOGY, PROMETHEUS)
 

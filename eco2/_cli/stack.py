@@ -23,8 +23,8 @@ from eco2._project.stack_file import (
     read_declared_settings,
     read_stack_file,
 )
-from infra.config.keys import defaults
 from infra.library.engine.errors import SettingsError
+from infra.library.settings.keys import defaults
 
 SCAN, CELERY_APP = "eco2:scan:Scan", "eco2:celery:CeleryApp"
 """The types of the components that tell Eco²'s own stack from a Celery app's."""

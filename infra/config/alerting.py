@@ -6,8 +6,8 @@ from typing import Annotated
 
 from ..library.engine.errors import SettingsError
 from ..library.monitoring.receivers import AlertReceivers
-from .keys import Group, Key
-from .network import cidrs, port_numbers
+from ..library.settings.addresses import cidrs, port_numbers
+from ..library.settings.keys import Group, Key
 
 URLS = ("alertWebhookUrl", "alertSlackUrl")
 

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, replace
 from typing import Annotated
 
-from .keys import Group, Key
+from ..library.settings.keys import Group, Key
 from .services import Replicated
 
 _MIN_PODS = 2

@@ -6,7 +6,7 @@ from typing import Annotated
 
 from ..library.engine.checks import at_least, one_of
 from ..library.engine.errors import SettingsError
-from .keys import Group, Key
+from ..library.settings.keys import Group, Key
 
 ROTATE = "ROTATE"
 SET = "SET"

@@ -9,9 +9,9 @@ from ..library.engine.checks import Check, at_least
 from ..library.engine.errors import SettingsError
 from ..library.kubernetes.flows import ANYWHERE
 from ..library.postgres import backups
+from ..library.settings.addresses import cidrs
+from ..library.settings.keys import Group, Key
 from .checks import check_api_key
-from .keys import Group, Key
-from .network import cidrs
 
 
 def _check_if_set(check: Check) -> Check:

@@ -10,8 +10,9 @@ from ..application import ANY_HOST, Hosts, normalize_hosts, normalize_origins
 from ..library.engine.checks import one_of
 from ..library.engine.errors import SettingsError
 from ..library.kubernetes.flows import SERVICE_HOST
-from .keys import Key
-from .network import LOAD_BALANCER, check_optional_cidrs, client_ranges
+from ..library.settings.addresses import check_optional_cidrs
+from ..library.settings.keys import Key
+from .network import LOAD_BALANCER, client_ranges
 from .services import AWS_ANNOTATION, AWS_CONTROLLER, ApiSettings, Replicated
 
 SECRET_PARTS = {"d", "k"}

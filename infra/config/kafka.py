@@ -7,7 +7,7 @@ from typing import Annotated
 from ..library.engine.checks import at_least, one_of
 from ..library.engine.errors import SettingsError
 from ..library.kubernetes.resources import quantity
-from .keys import Key
+from ..library.settings.keys import Key
 from .resources import Component
 from .services import Replicated
 

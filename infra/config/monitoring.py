@@ -8,7 +8,7 @@ from ..library.engine.checks import at_least
 from ..library.engine.errors import SettingsError
 from ..library.kubernetes.resources import quantity
 from ..library.monitoring.prometheus import PrometheusSettings
-from .keys import Group, Key
+from ..library.settings.keys import Group, Key
 from .resources import Component
 
 DAYS_OF_LONGEST_WINDOW = 3

@@ -1,35 +1,16 @@
 """Network settings, from which infra/services/flows.py derives the NetworkPolicies."""
 
-import re
 from dataclasses import dataclass
 from ipaddress import IPv4Network, ip_network
 from typing import Annotated
 
 from ..library.engine.checks import at_least
-from ..library.engine.errors import SettingsError
 from ..library.kubernetes.flows import ANYWHERE
-from .keys import Group, Key
+from ..library.settings.addresses import check_optional_cidrs, cidrs, labelled_pods, port_numbers
+from ..library.settings.keys import Group, Key
 
-_PRIVATE = "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10"
+_PRIVATE = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10")
 CLUSTER_IP, LOAD_BALANCER = "ClusterIP", "LoadBalancer"
-LAST_PORT = 65535
-LABELLED = re.compile(r"(?P<namespace>[^/=\s]+)/(?P<key>[^=\s]+)=(?P<value>[^=\s]+)")
-
-
-def cidrs(name: str, text: str) -> tuple[str, ...]:
-    """Returns a setting's CIDR ranges in canonical form. Raises ``SettingsError`` for an invalid or empty list."""
-    try:
-        ranges = tuple(str(ip_network(part)) for part in _split_commas(text))
-    except ValueError as error:
-        raise SettingsError(f"{name}: {error}. Use ranges such as 10.0.0.0/8, separated by commas.") from error
-    if not ranges:
-        raise SettingsError(f"{name} is empty, which would block all connections. Use {ANYWHERE} for any address.")
-    return ranges
-
-
-def check_optional_cidrs(name: str, text: str) -> None:
-    if text:
-        cidrs(name, text)
 
 
 def client_ranges(client_cidrs: str, service_type: str, *, has_issuer: bool) -> tuple[str, ...]:
@@ -44,29 +25,7 @@ def client_ranges(client_cidrs: str, service_type: str, *, has_issuer: bool) -> 
 
 def is_private(cidr: str) -> bool:
     network = ip_network(cidr)
-    return isinstance(network, IPv4Network) and any(
-        network.subnet_of(IPv4Network(cidr)) for cidr in _split_commas(_PRIVATE)
-    )
-
-
-def port_numbers(name: str, text: str) -> tuple[int, ...]:
-    """Returns the ports in a setting. Raises ``SettingsError`` for an invalid or empty list."""
-    parts = _split_commas(text)
-    if not parts or not all(part.isdecimal() and 0 < int(part) <= LAST_PORT for part in parts):
-        raise SettingsError(f"{name} must be ports such as 443,6443, separated by commas (got {text!r}).")
-    return tuple(map(int, parts))
-
-
-def labelled_pods(name: str, text: str) -> tuple[tuple[str, str, str], ...]:
-    """Returns the namespace, label key and label value of each pod selector in a setting."""
-    matches = [LABELLED.fullmatch(part) for part in _split_commas(text)]
-    if not matches or None in matches:
-        raise SettingsError(f"{name} must be pod selectors such as kube-system/k8s-app=kube-dns (got {text!r}).")
-    return tuple((match["namespace"], match["key"], match["value"]) for match in matches if match)
-
-
-def _split_commas(text: str) -> tuple[str, ...]:
-    return tuple(part.strip() for part in text.split(",") if part.strip())
+    return isinstance(network, IPv4Network) and any(network.subnet_of(IPv4Network(cidr)) for cidr in _PRIVATE)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -74,7 +33,7 @@ class NetworkSettings(Group):
     """Lists of address ranges are separated by commas."""
 
     client_cidrs: Annotated[str, Key("clientCidrs", check_optional_cidrs)]
-    node_cidrs: Annotated[str, Key("nodeCidrs", cidrs)] = _PRIVATE
+    node_cidrs: Annotated[str, Key("nodeCidrs", cidrs)] = ",".join(_PRIVATE)
     api_service_type: Annotated[str, Key("apiServiceType")] = ""
     gateway_namespace: Annotated[str, Key("gatewayNamespace")]
     kubernetes_api_cidrs: Annotated[str, Key("kubernetesApiCidrs", cidrs)]

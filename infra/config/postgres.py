@@ -6,8 +6,8 @@ from typing import Annotated
 from ..library.engine.checks import check_name, one_of
 from ..library.engine.errors import SettingsError
 from ..library.postgres.flows import OPERATOR_NAMESPACE
+from ..library.settings.keys import Group, Key
 from .backups import BackupSettings
-from .keys import Group, Key
 
 _OWN = "own"
 _EXISTING = "existing"

@@ -7,7 +7,7 @@ import pulumi
 
 from ..library.engine.errors import SettingsError
 from ..library.kubernetes.resources import Resources, amount, quantity, resources_of
-from .keys import Group, Key, defaults
+from ..library.settings.keys import Group, Key, defaults
 
 FIELDS = {
     "cpuRequest": "cpu_request",

@@ -11,9 +11,10 @@ import pulumi
 from ..library.engine.checks import at_least, one_of
 from ..library.engine.errors import SettingsError
 from ..library.kubernetes.resources import quantity
+from ..library.settings.addresses import check_optional_cidrs, cidrs
+from ..library.settings.keys import Group, Key
 from .checks import check_api_key, check_password
-from .keys import Group, Key
-from .network import CLUSTER_IP, LOAD_BALANCER, check_optional_cidrs, cidrs
+from .network import CLUSTER_IP, LOAD_BALANCER
 from .resources import Component
 
 FIXED, HPA, KEDA = "none", "hpa", "keda"

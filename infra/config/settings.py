@@ -15,20 +15,24 @@ from ..library.engine.errors import SettingsError
 from ..library.kubernetes.live_checks import check_whole_stack
 from ..library.kubernetes.resources import amount, quantity
 from ..library.protection.lifting import allow_unprotecting_whole_stack
+from ..library.settings.addresses import cidrs
+from ..library.settings.cluster import OperatorSettings, StorageSettings
+from ..library.settings.keys import CONFIG_NAMESPACE, Group, Key, declarations
+from ..library.settings.unread_settings import refuse_unread_settings
 from ..library.stores import redis
 from .alerting import AlertingSettings
 from .availability import AvailabilitySettings
 from .aws import AwsSettings
 from .backups import BackupSettings
 from .checks import check_digests, check_password
-from .cluster import CONFIG_NAMESPACE, REQUIRED, ImageSettings, OperatorSettings, RabbitmqSettings, StorageSettings
 from .exposure import check_deployed_load_balancer, check_exposure
 from .gateway import GatewaySettings, has_internal_load_balancer
+from .images import REQUIRED, ImageSettings
 from .kafka import EventsWorkerSettings, KafkaConnectSettings, KafkaSettings
-from .keys import Group, Key, declarations
 from .monitoring import AlertThresholdSettings, MonitoringSettings
-from .network import LOAD_BALANCER, NetworkSettings, cidrs, is_private
+from .network import LOAD_BALANCER, NetworkSettings, is_private
 from .postgres import MoveSettings, PostgresOperatorSettings, check_stores
+from .rabbitmq import RabbitmqSettings
 from .resources import Component
 from .services import (
     ApiSettings,
@@ -43,7 +47,6 @@ from .services import (
     WebhookSettings,
     WorkerSettings,
 )
-from .unread_settings import refuse_unread_settings
 
 AnyGroup = TypeVar("AnyGroup", bound=Group)
 

@@ -7,11 +7,12 @@ ignores those of the other.
 from ipaddress import ip_network
 
 from ..application import ANSWER_SECONDS, BODY_SECONDS, IDLE_SECONDS
-from ..config.network import CLUSTER_IP, LOAD_BALANCER, cidrs
+from ..config.network import CLUSTER_IP, LOAD_BALANCER
 from ..config.services import AWS_ANNOTATION, AWS_CONTROLLER, ApiSettings
 from ..library.kubernetes.flows import ANYWHERE
 from ..library.kubernetes.probes import Port
 from ..library.kubernetes.workload import Exposure
+from ..library.settings.addresses import cidrs
 
 NAME = "scan-api"
 HTTP_PORT = 80

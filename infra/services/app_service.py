@@ -7,7 +7,7 @@ import pulumi
 from pulumi_kubernetes.core import v1 as core
 
 from ..application import topology
-from ..config.cluster import ImageSettings
+from ..config.images import ImageSettings
 from ..config.services import BeatSettings, Replicated
 from ..library.engine.errors import SettingsError
 from ..library.kubernetes.credentials import FINGERPRINT, fingerprint

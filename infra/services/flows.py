@@ -11,10 +11,10 @@ from typing import cast
 from urllib.parse import urlsplit
 
 from ..application import topology
-from ..config.cluster import RabbitmqSettings, parse_dns_servers
 from ..config.gateway import GatewaySettings
 from ..config.kafka import KafkaSettings, addresses
-from ..config.network import LOAD_BALANCER, NetworkSettings, cidrs, client_ranges, port_numbers
+from ..config.network import LOAD_BALANCER, NetworkSettings, client_ranges
+from ..config.rabbitmq import RabbitmqSettings
 from ..config.services import ModelSettings, TracingSettings
 from ..library.kubernetes import operators
 from ..library.kubernetes.cluster import Cluster, Operators
@@ -44,6 +44,7 @@ from ..library.rabbitmq.flows import (
     pods_of_brokers,
 )
 from ..library.rabbitmq.operators import DEFAULT_RELEASES, OperatorReleases
+from ..library.settings.addresses import cidrs, parse_dns_servers, port_numbers
 from ..library.stores import redis, replicated
 from . import authz, builtin_model, character, declared, gateway, metrics, namespaces, rewards, scan, webhooks
 from .broker import CLUSTER

@@ -7,8 +7,9 @@ import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs, Secret
 
 from ..application import topology
-from ..config.cluster import ImageSettings, RabbitmqSettings
+from ..config.images import ImageSettings
 from ..config.kafka import KAFKA, RABBITMQ
+from ..config.rabbitmq import RabbitmqSettings
 from ..config.settings import PostgresSettings, RedisSettings
 from ..library.kubernetes.credentials import plain_env, secret, secret_env
 from ..library.kubernetes.labels import metadata_of

@@ -9,8 +9,8 @@ from pathlib import Path
 import httpx
 import yaml
 
-from infra.config.cluster import LIBRARY_SETTINGS
-from infra.config.keys import declarations
+from infra.library.settings.cluster import LIBRARY_SETTINGS
+from infra.library.settings.keys import declarations
 from lab.clients.shell import Shell
 from tests.common.clients import ROOT, Json
 

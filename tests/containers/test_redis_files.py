@@ -12,8 +12,8 @@ import pytest
 
 from app.authz.blocklist import BlockStore
 from app.state.record import photo_key
-from infra.config.keys import defaults
 from infra.library.kubernetes.resources import amount
+from infra.library.settings.keys import defaults
 from tests.common.clients import Scans, wait_for
 from tests.common.load import Load
 from tests.containers.support.application import WORKER, Application

@@ -13,7 +13,7 @@ sys.modules["yaml._yaml"] = None
 import yaml
 from eco2._cli.render.directory import as_yaml
 from eco2._project.stack_file import read_stack_file
-from infra.config.keys import defaults
+from infra.library.settings.keys import defaults
 from infra.library.kubernetes.manifests import Loader
 from policies.envoy import listener_requires_tokens
 

@@ -7,8 +7,8 @@ from eco2._cli.doctor.remedies import update_command
 from eco2._cli.findings import Finding, ok_finding, set_command, warning_finding
 from eco2._cli.preflight.images import BROKER_IMAGE
 from eco2._cli.stack import Stack
-from infra.config.keys import defaults
 from infra.library.rabbitmq.versions import END_OF_SUPPORT, NEWEST_IMAGE, Version, find_upgrade_problem, image_version
+from infra.library.settings.keys import defaults
 
 SUBJECT = "rabbitmq version"
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import Object, name_of, namespace_of
 from eco2._project.stack_file import qualify_setting_key
-from infra.config.keys import defaults
+from infra.library.settings.keys import defaults
 
 _COMPONENTS = {
     "scan-api": "api",

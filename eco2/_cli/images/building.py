@@ -28,7 +28,7 @@ from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient
 from eco2._engine.settings import NO_DIGEST
 from eco2._project.build_context import hash_build_context, stage_build_context
-from infra.config.cluster import REQUIRED
+from infra.config.images import REQUIRED
 
 UNBUILT = f"localhost/not-built-yet:0{NO_DIGEST}"
 """A placeholder for use while the stack creates its registry, because the program requires an image name."""

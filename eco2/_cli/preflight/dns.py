@@ -14,8 +14,8 @@ from eco2._cli.preflight import network
 from eco2._cli.preflight.platforms import SYSTEM, is_auto_mode, is_gke
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object, is_true, labels_of, name_of, namespace_of
-from infra.config.network import labelled_pods
 from infra.library.kubernetes.flows import DNS_PORT
+from infra.library.settings.addresses import labelled_pods
 
 _SUBJECT = "dns"
 _CACHE = re.compile("node-?local-?dns")

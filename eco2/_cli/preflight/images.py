@@ -32,7 +32,7 @@ from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError
 from eco2._project.program_code import find_calls, serves_static_files
 from eco2._project.stack_file import qualify_setting_key
-from infra.config.cluster import REQUIRED, ImageSettings
+from infra.config.images import REQUIRED, ImageSettings
 from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.manifests import KubernetesObject, Manifest, ManifestError
 from infra.library.monitoring.operator import RELOADER_FLAG

@@ -12,9 +12,9 @@ from eco2._cli.preflight.settings import is_production
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, Object, labels_of, name_of, namespace_of
 from eco2._project.stack_file import POSTGRES
-from infra.config.network import cidrs, port_numbers
 from infra.config.services import AWS_CONTROLLER
 from infra.library.kubernetes.flows import SERVICE_HOST
+from infra.library.settings.addresses import cidrs, port_numbers
 
 AWS_CONTROLLER_NAME = "aws-load-balancer-controller"
 _POLICY_AGENTS = (

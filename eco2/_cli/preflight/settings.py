@@ -11,10 +11,10 @@ from eco2._cli.preflight.replicas import REPLICAS_OF_STORES
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient
 from eco2._project.stack_file import BACKUP_SECRETS, MODEL_KEY, PASSWORDS
-from infra.config.cluster import LIBRARY_SETTINGS
-from infra.config.keys import declarations
-from infra.config.unread_settings import list_unread_settings
 from infra.library.engine.errors import SettingsError
+from infra.library.settings.cluster import LIBRARY_SETTINGS
+from infra.library.settings.keys import declarations
+from infra.library.settings.unread_settings import list_unread_settings
 
 _USER_LIMITS = {"userOpenScans": "5", "userScansPerDay": "200"}
 

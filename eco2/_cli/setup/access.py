@@ -14,8 +14,9 @@ from eco2._cli.preflight.settings import is_production
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient
-from infra.config.network import cidrs, is_private
+from infra.config.network import is_private
 from infra.library.kubernetes.flows import ANYWHERE
+from infra.library.settings.addresses import cidrs
 
 
 def plan_access(plan: SetupPlan, cluster: ClusterClient) -> None:

@@ -11,11 +11,11 @@ from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object, labels_of, name_of, namespace_of
 from eco2._project.requirements import version_mismatch_warning
 from eco2._project.stack_file import read_stack_file
-from infra.config.keys import defaults
 from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.labels import PART_OF
 from infra.library.kubernetes.ownership import OWNER, get_annotation
 from infra.library.rabbitmq.versions import NEWEST_IMAGE
+from infra.library.settings.keys import defaults
 from infra.services.broker import CLUSTER
 from infra.services.namespaces import RABBITMQ
 

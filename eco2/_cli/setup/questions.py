@@ -28,9 +28,9 @@ from eco2._project.stack_file import (
 )
 from infra.config.checks import check_api_key
 from infra.config.settings import config_keys
-from infra.config.unread_settings import suggest_setting
 from infra.library.engine.checks import check_image
 from infra.library.kubernetes.flows import SERVICE_HOST
+from infra.library.settings.unread_settings import suggest_setting
 
 _SECRETS = (*PASSWORDS, MODEL_KEY, *BACKUP_SECRETS, *RECEIVERS.values(), WEBHOOK_SECRET, "secretKey", "token")
 _ECO2_OPTION_PREFIXES = ("model", "issuer", "audience", "jwks", "certificate", "api_url", "backup", "alerts")

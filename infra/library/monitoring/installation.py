@@ -6,7 +6,6 @@ from typing import cast
 
 import pulumi
 
-from ...config.cluster import cluster_from_config
 from ..engine.checks import at_least, check_name
 from ..engine.errors import SettingsError
 from ..engine.inputs import InputList, accepts_inputs, derive, is_plain, validated
@@ -22,6 +21,7 @@ from ..kubernetes.operators import Operator
 from ..kubernetes.probes import METRICS
 from ..kubernetes.production import warn_about_missing_receivers
 from ..kubernetes.resources import Resources, check_quantity
+from ..settings.cluster import cluster_from_config
 from . import alertmanager
 from .brokers import BROKER_METRICS_PORT
 from .operator import operator_args

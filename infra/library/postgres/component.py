@@ -8,7 +8,6 @@ import pulumi
 from pulumi_kubernetes.apiextensions import CustomResource
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
-from ...config.cluster import cluster_from_config
 from ..engine.checks import as_tuple, check_name
 from ..engine.errors import SettingsError
 from ..engine.inputs import InputMap, accepts_inputs, derive, validated
@@ -29,6 +28,7 @@ from ..kubernetes.production import warn_about_missing_backups, warn_if_unmonito
 from ..kubernetes.providers import has_operators, install_once
 from ..kubernetes.resources import Resources
 from ..monitoring.stores import POSTGRES_METRICS_PORT, monitor_postgres
+from ..settings.cluster import cluster_from_config
 from ..stores.connections import Store
 from . import flows, updates
 from .backups import Backups, Restore

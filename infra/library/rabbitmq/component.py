@@ -6,7 +6,6 @@ from itertools import chain, count
 import pulumi
 from pulumi_kubernetes.networking.v1 import NetworkPolicy
 
-from ...config.cluster import cluster_from_config
 from ..engine.checks import as_tuple, check_certificates, check_name, without_mark
 from ..engine.errors import SettingsError
 from ..engine.inputs import InputList, accepts_inputs, derive, is_plain, validated, when_known
@@ -28,6 +27,7 @@ from ..kubernetes.providers import has_operators, install_once, on_cluster_of, p
 from ..kubernetes.releases import parse_version
 from ..kubernetes.resources import Resources
 from ..monitoring.brokers import BROKER_METRICS_PORT, watch_brokers
+from ..settings.cluster import cluster_from_config
 from . import flows
 from .allowed_namespaces import ALL, ClientNamespaces, check_existing_broker
 from .cluster import AMQP_PORT, AMQPS_PORT, MANAGEMENT_PORT, NEEDED_PLUGINS, Broker, BrokerArgs, BrokerSettings

@@ -4,7 +4,6 @@ from collections.abc import Iterator, Sequence
 
 import pulumi
 
-from ...config.cluster import cluster_from_config
 from ..engine.checks import PASSWORD, as_tuple, check_name
 from ..engine.errors import SettingsError
 from ..engine.inputs import accepts_inputs, derive, validated, when_known
@@ -21,6 +20,7 @@ from ..kubernetes.passwords import persistent_password
 from ..kubernetes.probes import METRICS
 from ..kubernetes.resources import quantity
 from ..monitoring.stores import monitor_redis
+from ..settings.cluster import cluster_from_config
 from . import redis, replicated
 from .connections import Store, Variable
 

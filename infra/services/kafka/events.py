@@ -7,7 +7,6 @@ import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs
 
 from ...application import topology
-from ...config.cluster import StorageSettings
 from ...config.kafka import EventsWorkerSettings
 from ...config.services import ApiSettings
 from ...library.kubernetes import network
@@ -15,6 +14,7 @@ from ...library.kubernetes.credentials import FINGERPRINT, fingerprint, plain_en
 from ...library.kubernetes.placement import fast_eviction_tolerations
 from ...library.kubernetes.probes import METRICS
 from ...library.kubernetes.workload import CONSUMER, REPLACE_ONE, worker_rollout
+from ...library.settings.cluster import StorageSettings
 from .. import declared, flows
 from ..app_service import AppService, AppServiceArgs
 from ..character import GRPC

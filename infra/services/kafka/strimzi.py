@@ -10,7 +10,6 @@ from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 from pulumi_kubernetes.networking.v1 import NetworkPolicyPeerArgs
 
 from ...application import topology
-from ...config.cluster import StorageSettings
 from ...config.kafka import KafkaSettings
 from ...library.kubernetes import priority
 from ...library.kubernetes.changes import Change, describe_object
@@ -20,6 +19,7 @@ from ...library.kubernetes.labels import labels
 from ...library.kubernetes.placement import one_per_node
 from ...library.kubernetes.resources import Resources, requirements
 from ...library.kubernetes.security import container_context, pod_context
+from ...library.settings.cluster import StorageSettings
 
 API_VERSION = "kafka.strimzi.io/v1"
 CLUSTER_LABEL = "strimzi.io/cluster"

@@ -8,7 +8,6 @@ from typing import Any
 import pulumi
 from pulumi_kubernetes.core import v1 as core
 
-from ...config.network import cidrs, port_numbers
 from ...config.settings import Settings
 from ...library.kubernetes import priority
 from ...library.kubernetes.cluster import Cluster
@@ -21,6 +20,7 @@ from ...library.postgres.backups import Backups
 from ...library.postgres.component import PostgreSQL
 from ...library.postgres.operator import get_operator_manifest
 from ...library.postgres.spec import ImportSource
+from ...library.settings.addresses import cidrs, port_numbers
 from ...library.stores.store import declare_service, declare_store_workload
 from ..namespaces import POSTGRES as NAMESPACE
 from . import guards, move

@@ -6,7 +6,7 @@ from pathlib import Path
 import pulumi
 from pulumi_kubernetes.core import v1 as core
 
-from ...config.cluster import ImageSettings
+from ...config.images import ImageSettings
 from ...config.settings import PostgresSettings
 from ...library.kubernetes.changes import Change, describe_object, get_value_at_path
 from ...library.kubernetes.credentials import plain_env, secret_env

@@ -5,7 +5,7 @@ from typing import Any
 from pydantic_settings import BaseSettings
 
 from app import settings, topology
-from infra.config.keys import defaults
+from infra.library.settings.keys import defaults
 from tests.common.recording import RecordedResource, Recording
 
 BROKER = {"RABBITMQ_HOST", "RABBITMQ_PORT", "RABBITMQ_VHOST", "RABBITMQ_USERNAME", "RABBITMQ_PASSWORD", "LOG_LEVEL"}

@@ -13,11 +13,11 @@ from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.setup.releases import NEWEST_TOPOLOGY_OPERATOR, choose_operator_releases
 from eco2._cli.stack import Stack
 from eco2._project.stack_file import CLUSTER, TOPOLOGY, read_stack_file
-from infra.config.keys import defaults
 from infra.library.kubernetes import manifests
 from infra.library.kubernetes.default_manifests import DEFAULT_MANIFESTS, list_former_urls
 from infra.library.kubernetes.manifests import Manifest, ManifestError, digest
 from infra.library.kubernetes.shared import SHARED
+from infra.library.settings.keys import defaults
 from infra.manifests import pin
 from tests.common.cli import clusters
 from tests.common.clients import ROOT

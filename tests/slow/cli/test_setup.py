@@ -13,7 +13,7 @@ from eco2._cli.preflight import images as image_checks
 from eco2._cli.preflight.platforms import AUTO_MODE_DRIVER
 from eco2._cli.setup import questions
 from eco2._cli.setup.options import BACKUP_VARIABLES
-from infra.config.cluster import LIBRARY_SETTINGS
+from infra.library.settings.cluster import LIBRARY_SETTINGS
 from tests.common.cli import clusters
 from tests.common.cli.setup import DEV, DIGEST, OPERATOR, OPT_OUT_FLAGS, PROD, User, user
 

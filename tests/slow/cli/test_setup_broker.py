@@ -12,9 +12,9 @@ from eco2._cli.setup import broker
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import Object
-from infra.config.keys import defaults
 from infra.library.kubernetes.ownership import OWNER
 from infra.library.rabbitmq.versions import NEWEST_IMAGE
+from infra.library.settings.keys import defaults
 from tests.common.cli import clusters
 from tests.common.cli.check_results import Stacks
 from tests.common.cli.clusters import k8s_object

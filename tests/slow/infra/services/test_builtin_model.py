@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 
 from infra.config import settings
-from infra.config.keys import defaults
 from infra.config.services import ModelSettings
 from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.flows import Addresses, Flow
+from infra.library.settings.keys import defaults
 from infra.services.flows import SCAN_WORKER, flows
 from tests.common.infra.services import BUILTIN, IMAGE, NO_KEY
 from tests.common.policies.pack import recorded_stack, violations_by_rule

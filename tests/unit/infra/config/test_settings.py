@@ -7,11 +7,12 @@ import pulumi
 import pytest
 
 from eco2._engine.settings import ALL_SECRETS
-from infra.config import keys, settings
+from infra.config import settings
 from infra.config.page import COMMON, PAGE, page
 from infra.config.services import check_webhook_secret
 from infra.config.settings import config_keys
 from infra.library.engine.errors import SettingsError
+from infra.library.settings import keys
 from tests.common.infra.settings import load
 from tests.common.recording import Recording, record
 from tests.common.stacks import ROOT, read_config, stack_config

@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from infra.config.keys import defaults
+from infra.library.settings.keys import defaults
 from tests.common.stacks import ROOT
 
 

@@ -6,8 +6,7 @@ from typing import Any, get_type_hints
 
 import pytest
 
-from infra.config.keys import Key
-from infra.config.network import NetworkSettings, cidrs
+from infra.config.network import NetworkSettings
 from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.flows import (
     DNS,
@@ -21,6 +20,8 @@ from infra.library.kubernetes.flows import (
     Pods,
 )
 from infra.library.rabbitmq.flows import TOPOLOGY_OPERATOR
+from infra.library.settings.addresses import cidrs
+from infra.library.settings.keys import Key
 from infra.services import namespaces
 from infra.services.flows import (
     BROKERS,

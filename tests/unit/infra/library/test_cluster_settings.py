@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 from eco2 import Cluster, Images, Operators, PostgreSQL, RabbitMQ, Redis, cluster_from_config
 
-from infra.config.keys import defaults
 from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.flows import DNS, Addresses, DnsServers, Pods
+from infra.library.settings.keys import defaults
 from tests.common.recording import record
 
 

@@ -13,10 +13,10 @@ from typing import Any
 import pulumi
 import yaml
 
-from ..library.engine.errors import SettingsError
-from ..library.engine.rollback import REPLACED_IMAGES, ROLLED_BACK_AT, ROLLED_BACK_TO
-from ..library.kubernetes.libyaml import SafeLoader
-from ..library.kubernetes.manifests import find_project_root
+from ..engine.errors import SettingsError
+from ..engine.rollback import REPLACED_IMAGES, ROLLED_BACK_AT, ROLLED_BACK_TO
+from ..kubernetes.libyaml import SafeLoader
+from ..kubernetes.manifests import find_project_root
 from .keys import declarations
 
 _PROJECT = "eco2"

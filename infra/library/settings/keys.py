@@ -9,9 +9,11 @@ import pulumi
 import yaml
 from pulumi.runtime.config import is_config_secret
 
-from ..library.engine.checks import Check
-from ..library.engine.errors import SettingsError
-from ..library.kubernetes.libyaml import SafeLoader
+from ..engine.checks import Check
+from ..engine.errors import SettingsError
+from ..kubernetes.libyaml import SafeLoader
+
+CONFIG_NAMESPACE = "eco2"
 
 
 @dataclass(frozen=True)
@@ -88,7 +90,7 @@ def _require_encryption(config: pulumi.Config, name: str) -> None:
 @cache
 def declarations() -> dict[str, Any]:
     """Returns the settings in the package's Pulumi.yaml, without those of providers."""
-    declared = yaml.load((Path(__file__).parents[2] / "Pulumi.yaml").read_bytes(), SafeLoader)["config"]
+    declared = yaml.load((Path(__file__).parents[3] / "Pulumi.yaml").read_bytes(), SafeLoader)["config"]
     return {name: key for name, key in declared.items() if ":" not in name}
 
 

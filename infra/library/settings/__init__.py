@@ -1,0 +1,1 @@
+"""Reads the stack's ``eco2:`` settings."""
