@@ -33,7 +33,7 @@ async def download_public_url(url: str) -> bytes:
         async with (
             asyncio.timeout(_SECONDS),
             ClientSession(
-                connector=create_public_connector(), headers=_HEADERS, max_field_size=_HEADER_BYTES
+                connector=create_public_connector(private=()), headers=_HEADERS, max_field_size=_HEADER_BYTES
             ) as session,
         ):
             return await _follow_redirects(session, url)

@@ -90,13 +90,24 @@ def send(url: str = URL, private: str = "127.0.0.0/8") -> Exception | None:
 
 @pytest.mark.parametrize(
     ("rest", "target"),
-    [("", "/"), (":443/a%2Fb?c=d%20e&f#g", "/a%2Fb?c=d%20e&f"), ("/캔?q=캔", "/%EC%BA%94?q=%EC%BA%94")],
+    [
+        ("", "/"),
+        (":443/a%2Fb?c=d%20e&f#g", "/a%2Fb?c=d%20e&f"),
+        ("/캔?q=캔", "/%EC%BA%94?q=%EC%BA%94"),
+        ("/a//%7e%2f%?a[]=%3a|+%41#g", "/a//%7e%2f%?a[]=%3a|+%41"),
+    ],
 )
 def test_receiver_gets_signed_status(receiver: Receiver, rest: str, target: str) -> None:
     assert send(f"https://{HOST}{rest}") is None
     [(path, headers, body)] = receiver.calls
     assert (path, headers["Host"], body) == (target, HOST, WEBHOOK["document"].encode())
     assert Library(signing_secret("minji", "stack")).verify(body, headers)["status"] == "completed"
+
+
+def test_fully_qualified_hostname_matches_certificate(receiver: Receiver) -> None:
+    assert send(f"https://{HOST}./") is None
+    [(_, headers, _)] = receiver.calls
+    assert headers["Host"] == f"{HOST}."
 
 
 ANSWERS = {
@@ -154,6 +165,14 @@ def test_unresponsive_receiver_times_out(receiver: Receiver, monkeypatch: pytest
     receiver.answer = b"HTTP/1.1 2"
     receiver.may_close.clear()
     assert repr(send()) == repr(TemporaryFailure(f"no answer from {HOST}: timed out after 0.2 s"))
+
+
+def test_failed_lookup_is_retried_and_names_no_secret(monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(*_: object) -> None:
+        raise socket.gaierror("unknown name")
+
+    monkeypatch.setattr(socket, "getaddrinfo", fail)
+    assert repr(send()) == repr(TemporaryFailure(f"no answer from {HOST}: gaierror: unknown name"))
 
 
 def test_tls_hostname_mismatch_blocks_webhook(receiver: Receiver) -> None:
