@@ -3,8 +3,10 @@
 Parts of a form are identified by name alone, because clients differ in the file names, types and encodings they send.
 """
 
+import encodings
+import pkgutil
 from collections.abc import AsyncIterator, Iterator
-from contextlib import suppress
+from encodings.aliases import aliases
 from http import HTTPStatus
 from typing import BinaryIO
 
@@ -28,12 +30,24 @@ _BARE_LINE_FEED = (
     "A header in the form has a line feed without a carriage return. "
     "End each header line with CRLF, and write a line feed in a file name as %0A"
 )
-_LEGACY_CODECS = {
-    **dict.fromkeys((b"cp949", b"euc-kr", b"ks_c_5601-1987", b"ms949", b"windows-949"), "cp949"),
-    **dict.fromkeys((b"iso-8859-1", b"latin-1", b"latin1"), "latin-1"),
-    b"windows-1252": "cp1252",
+_CHARSET_FAMILIES = ("ascii", "big5", "cp", "euc", "gb", "iso", "koi8", "latin", "mac", "shift_jis", "tis", "utf")
+_CODECS = {
+    **{
+        codec.name: codec.name
+        for codec in pkgutil.iter_modules(encodings.__path__)
+        if codec.name.startswith(_CHARSET_FAMILIES) and codec.name != "utf_7"
+    },
+    "utf_8": "utf_8_sig",
+    # Clients on Windows declare these three charsets for Microsoft's supersets of them.
+    "euc_kr": "cp949",
+    "gb2312": "gbk",
+    "shift_jis": "cp932",
+    # Python lacks these names.
+    "windows_874": "cp874",
+    "windows_949": "cp949",
 }
-"""The codec for each charset that clients on Windows and Java declare."""
+"""The codec for each charset. Python's other codecs transform text, as ``unicode_escape`` and ``punycode`` do, and
+UTF-7 can yield invalid Unicode."""
 
 
 async def read_form(content_type: str, body: AsyncIterator[bytes], photo: BinaryIO) -> dict[str, str]:
@@ -172,16 +186,21 @@ class _FormParts:
 
     def text_fields(self, charset: bytes) -> dict[str, str]:
         """Returns the decoded text fields. ``charset`` is the encoding that the form declares."""
-        return {name: _decode_field(name, text, own, charset) for name, (text, own) in self._texts.items()}
+        return {name: _decode_field(name, text, own or charset) for name, (text, own) in self._texts.items()}
 
 
-def _decode_field(name: str, text: bytearray, *charsets: bytes) -> str:
-    """Decodes as UTF-8 whenever possible, because some clients declare the wrong charset. Raises ``Problem``."""
-    declared = [_LEGACY_CODECS[charset] for charset in map(bytes.lower, charsets) if charset in _LEGACY_CODECS]
-    for codec in ("utf-8-sig", *declared):
-        with suppress(UnicodeDecodeError):
-            return text.decode(codec)
-    raise invalid_form_error(f"The field `{name}` is not UTF-8. Send it in that encoding.")
+def _decode_field(name: str, text: bytearray, declared: bytes) -> str:
+    """Decodes a field in its declared charset, which defaults to UTF-8. Raises ``Problem``."""
+    charset = declared.decode("ascii", "replace") or "UTF-8"
+    # Python's own lookup would cache every unknown name that a client sends.
+    key = encodings.normalize_encoding(charset.lower())
+    try:
+        return text.decode(_CODECS[aliases.get(key, key)])
+    except KeyError:
+        cause = f"its charset {charset[:200]!r} is unknown"
+    except UnicodeDecodeError:
+        cause = f"it is not valid {charset[:200]}"
+    raise invalid_form_error(f"The field `{name}` cannot be read: {cause}. Send UTF-8, or declare the correct charset.")
 
 
 def invalid_form_error(detail: str) -> Problem:

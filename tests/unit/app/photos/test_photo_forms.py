@@ -70,23 +70,51 @@ def test_multipart_from_every_client_is_accepted(api: Api, program: str) -> None
     assert (scan.user_input, scan.photo is not None) == (QUESTION, True)
 
 
-@pytest.mark.parametrize("encoding", ["cp949", "utf-16"])
-def test_field_in_undeclared_encoding_is_refused(api: Api, encoding: str) -> None:
-    content_type, photo_head, text_head, _ = PROGRAMS["browsers"]
-    body = part(text_head, QUESTION.encode(encoding)) + part(photo_head, png()) + b"--b--\r\n"
-    response = api.post(content=body, headers={"Content-Type": content_type})
+def form_with_text(text: bytes, charset: str) -> bytes:
+    """Returns a form whose text part declares ``charset``, unless that is empty."""
+    _, photo_head, text_head, _ = PROGRAMS["browsers"]
+    if charset:
+        text_head += f"\r\nContent-Type: text/plain; charset={charset}"
+    return part(text_head, text) + part(photo_head, png()) + b"--b--\r\n"
+
+
+@pytest.mark.parametrize(
+    ("charset", "text", "cause"),
+    [
+        ("", QUESTION.encode("cp949"), "it is not valid UTF-8"),
+        ("", QUESTION.encode("utf-16"), "it is not valid UTF-8"),
+        ("Shift_JIS", b"\x81", "it is not valid Shift_JIS"),
+        *(
+            (charset, b"can", f"its charset '{charset}' is unknown")
+            for charset in ("made-up", "base64", "unicode_escape", "punycode", "idna", "undefined", "utf-7")
+        ),
+    ],
+)
+def test_undecodable_field_is_refused(api: Api, charset: str, text: bytes, cause: str) -> None:
+    response = api.post(content=form_with_text(text, charset), headers={"Content-Type": PLAIN})
     assert response.status_code == 422
-    assert "`user_input` is not UTF-8" in response.json()["detail"]
+    assert f"`user_input` cannot be read: {cause}." in response.json()["detail"]
 
 
-@pytest.mark.parametrize(("charset", "encoding"), [("ISO-8859-1", "latin-1"), ("UTF-8", "utf-8-sig")])
-def test_field_is_decoded_with_declared_charset(api: Api, charset: str, encoding: str) -> None:
-    content_type, photo_head, text_head, _ = PROGRAMS["browsers"]
-    text_head += f"\r\nContent-Type: text/plain; charset={charset}"
-    body = part(text_head, "café cup".encode(encoding)) + part(photo_head, png()) + b"--b--\r\n"
-    assert api.post(content=body, headers={"Content-Type": content_type}).status_code == 202
-    [scan] = api.scans.scans.values()
-    assert scan.user_input == "café cup"
+@pytest.mark.parametrize(
+    ("charset", "encoding", "text"),
+    [
+        ("UTF-8", "utf-8-sig", "café"),
+        ("utf-16", "utf-16-le", "can"),
+        ("ISO-8859-1", "latin-1", "café"),
+        ("ISO-8859-15", "iso8859-15", "5 €"),
+        ("windows-1251", "cp1251", "банка"),
+        ("Shift_JIS", "cp932", "空き缶①"),
+        ("ISO-2022-JP", "iso2022-jp", "空き缶"),
+        ("GB2312", "gbk", "易拉罐"),
+        ("EUC-KR", "cp949", "똠얌"),
+        ("windows-949", "cp949", QUESTION),
+    ],
+)
+def test_field_is_decoded_with_charset_of_part_or_form(charset: str, encoding: str, text: str) -> None:
+    encoded = text.encode(encoding)
+    assert read(form_with_text(encoded, charset), content_type=JAVA)[1] == text
+    assert read(form_with_text(encoded, ""), content_type=f"{PLAIN}; charset={charset}")[1] == text
 
 
 def read(body: bytes, cuts: frozenset[int] = frozenset(), content_type: str = PLAIN) -> tuple[bytes, str | None]:
