@@ -20,8 +20,6 @@ class Report:
     message: str
     is_notice: bool = False
     """A notice is advisory, whatever the level of its rule is."""
-    edition: int = 1
-    """The first edition of the pack that reports it."""
 
 
 def evaluate_rule(rule: Rule, subject: Resource | Stack, given: Mapping[str, Any]) -> list[Report]:
@@ -31,18 +29,12 @@ def evaluate_rule(rule: Rule, subject: Resource | Stack, given: Mapping[str, Any
             violations = list(rule.find_violations(subject, given))
     except Exception as error:
         # A rule that crashes must stop the update, but the other rules must still run.
-        urn, edition = (subject.urn, subject.first_edition) if isinstance(subject, Resource) else ("", 1)
-        edition = max(edition, rule.first_edition)
-        return [Report(urn, f"the rule {rule.name} itself failed, {type(error).__name__}: {error}", edition=edition)]
+        urn = subject.urn if isinstance(subject, Resource) else ""
+        return [Report(urn, f"the rule {rule.name} itself failed, {type(error).__name__}: {error}")]
     # In a stack rule, an unknown value of one resource can look like a mistake in another.
     is_guess = isinstance(subject, Stack) and unknown.is_used
     reports = [
-        Report(
-            found.resource.urn,
-            format_violation(rule, found),
-            is_notice=found.is_notice,
-            edition=max(found.find_first_edition(), rule.first_edition),
-        )
+        Report(found.resource.urn, format_violation(rule, found), is_notice=found.is_notice)
         for found in violations
         if violation_applies(rule, found, given)
     ]

@@ -1,13 +1,9 @@
-"""Finds the Services, pod templates, images, volumes and configuration that custom resources pass to their operators.
-
-Edition 6 of the pack was the first to read these parts.
-"""
+"""Finds the Services, pod templates, images, volumes and configuration that custom resources pass to operators."""
 
 from collections.abc import Iterable, Iterator, Mapping
 
 from .resources import Part, Resource, as_mapping
 
-EDITION = 6
 BROKER_SET = "spec.override.statefulSet.spec"
 BROKER_POD = f"{BROKER_SET}.template.spec"
 
@@ -73,7 +69,7 @@ def list_parts(resource: Resource, paths: Paths) -> list[Part]:
 
 
 def select_parts(resource: Resource, paths: Iterable[str]) -> Iterator[Part]:
-    whole = Part(resource, "", resource.properties, EDITION)
+    whole = Part(resource, "", resource.properties)
     for path in paths:
         items, is_list, field = path.partition("[]")
         found = [item.get_part(field[1:]) for item in whole.list_items(items)] if is_list else [whole.get_part(path)]

@@ -19,9 +19,8 @@ from .judging import Report, evaluate_rule, find_stale_exemptions
 from .registry import RULES
 from .resources import Resource, Stack
 from .rule import EXEMPTIONS, Rule, is_named
-from .rules.editions import enforce_edition
 from .rules.queues import enforce_queue_style
-from .stack_settings import ALL, has_only_defaults, setting_errors
+from .stack_settings import ALL, OBSOLETE, has_only_defaults, setting_errors
 from .topology.specs import DEFAULTS, locate
 
 NAME = "eco2"
@@ -48,10 +47,8 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
 
     def __init__(self, rules: Iterable[Rule]) -> None:
         self._rules = tuple(rules)
-        self._levels = {rule.name: protocol.EnforcementLevel.Value(rule.level.name) for rule in self._rules}
+        self._levels = {rule.name: _default_level(rule) for rule in self._rules}
         self._settings: dict[str, dict[str, Any]] = {}
-        self._edition = 1
-        self._misspelt: list[Report] = []
         self._declared: dict[str, Resource] = {}
         self._has_blocked = False
 
@@ -60,6 +57,8 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
 
     def GetAnalyzerInfo(self, request: Any, context: Any) -> Any:
         info = protocol.AnalyzerInfo(name=NAME, supportsConfig=True)
+        # The engine rejects an entry without a level before `Configure` can say how to fix it.
+        info.initialConfig[OBSOLETE].enforcementLevel = protocol.DISABLED
         for rule in self._rules:
             policy = info.policies.add(
                 name=rule.name,
@@ -76,11 +75,8 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
         self._settings = {
             name: dict(decode_properties(config.properties)) for name, config in request.policyConfig.items()
         }
-        self._edition = self._settings.get(enforce_edition.name, {}).get("edition", 1)
-        found = list(setting_errors(self._rules, self._settings))
-        if errors := [report.message for report in found if report.edition <= self._edition]:
+        if errors := list(setting_errors(self._rules, self._settings)):
             context.abort(grpc.StatusCode.INVALID_ARGUMENT, " ".join(errors))
-        self._misspelt = found
         if self._levels.get(ALL) == protocol.DISABLED:
             self._enable_rules_with_exemptions()
         return Empty()
@@ -89,8 +85,7 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
         """The engine gives an entry without a level that of "all", so one exemption would turn its whole rule off."""
         for rule in self._rules:
             if self._levels[rule.name] == protocol.DISABLED and self._settings.get(rule.name, {}).get(EXEMPTIONS):
-                level = protocol.EnforcementLevel.Value(rule.level.name)
-                self._levels[rule.name] = level if self._edition >= 4 else protocol.ADVISORY
+                self._levels[rule.name] = _default_level(rule)
 
     def ConfigureStack(self, request: Any, context: Any) -> Any:
         return protocol.AnalyzerStackConfigureResponse()
@@ -121,7 +116,7 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
                 *find_stale_exemptions(stack, settings),
             )
         ]
-        return self._build_response([*reports, *((enforce_edition, report) for report in self._misspelt)])
+        return self._build_response(reports)
 
     def _attach_outputs(self, message: Any) -> Resource:
         resource = self._declared.get(message.urn) or _parse_resource(message)
@@ -140,9 +135,6 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
         for rule, report in reports:
             is_advisory = report.is_notice or self._levels[rule.name] == protocol.ADVISORY
             message = f"{rule.description}\n{report.message}"
-            if report.edition > self._edition and not is_advisory:
-                is_advisory = True
-                message = f"{message.rstrip('.')}. This check is new. {enforce_edition.remedy}"
             if not is_advisory and report.urn and not self._has_blocked:
                 self._has_blocked = True
                 message += self._explain_defaults(report.urn)
@@ -158,13 +150,18 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
 
     def _explain_defaults(self, urn: str) -> str:
         """Returns a line for the first violation of a stack without settings, which is usually a copy of another."""
-        if not has_only_defaults(self._rules, self._settings):
+        has_own_levels = any(self._levels[rule.name] != _default_level(rule) for rule in self._rules)
+        if has_own_levels or not has_only_defaults(self._rules, self._settings):
             return ""
         file = f"policies/{urn.removeprefix('urn:pulumi:').partition('::')[0]}.json"
         return (
             f"\nThe strictest settings apply, because {file} is missing, has no settings, or was not passed with "
             f"--policy-pack-config. Start from the file of a similar stack: cp policies/dev.json {file}"
         )
+
+
+def _default_level(rule: Rule) -> Any:
+    return protocol.EnforcementLevel.Value(rule.level.name)
 
 
 def _parse_resource(message: Any) -> Resource:

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import cached_property
 from types import MappingProxyType
 from typing import Any
@@ -107,29 +107,19 @@ class Violation:
     property: str
     found: Any
     wanted: str
-    edition: int = 1
-    """The edition of the pack that added its check."""
     text: str = ""
     """Replaces the property, its values and the rule's remedy in the message."""
     is_notice: bool = False
     """A notice never blocks, because the stack alone does not prove a mistake."""
 
-    def find_first_edition(self) -> int:
-        """Returns the first edition that reports it."""
-        return max(self.edition, self.resource.first_edition)
-
-    def since_edition(self, edition: int) -> "Violation":
-        return replace(self, edition=max(edition, self.edition))
-
 
 class Part:
-    """A part of a resource's properties, with its path, and the first edition of the pack that reads it."""
+    """A part of a resource's properties, with its path."""
 
-    def __init__(self, resource: "Resource", path: str, value: Any, edition: int = 1) -> None:
+    def __init__(self, resource: "Resource", path: str, value: Any) -> None:
         self.resource = resource
         self.path = path
         self.value = value
-        self.edition = edition
 
     def get(self, path: str, default: Any = None) -> Any:
         """Returns the property at a path such as ``spec.template.spec``, or ``default``. "" selects the whole part."""
@@ -140,13 +130,13 @@ class Part:
         return ".".join(filter(None, (self.path, path)))
 
     def get_part(self, path: str) -> "Part":
-        return Part(self.resource, self.property_path(path), self.get(path), self.edition)
+        return Part(self.resource, self.property_path(path), self.get(path))
 
     def list_items(self, path: str) -> list["Part"]:
         """Returns the items of a list. A path such as ``containers[].env`` flattens nested lists."""
         first, _, rest = path.partition("[].")
         found = [
-            Part(self.resource, f"{self.property_path(first)}[{index}]", item, self.edition)
+            Part(self.resource, f"{self.property_path(first)}[{index}]", item)
             for index, item in enumerate(as_sequence(self.get(first)))
         ]
         return [inner for item in found for inner in item.list_items(rest)] if rest else found
@@ -154,7 +144,7 @@ class Part:
     def make_violation(self, path: str, wanted: str, found: Any = ...) -> Violation:
         """Returns a violation at ``path``. ``found`` defaults to the property's value."""
         value = self.get(path) if found is ... else found
-        return Violation(self.resource, self.property_path(path), value, wanted, self.edition)
+        return Violation(self.resource, self.property_path(path), value, wanted)
 
     def must_be(self, path: str, *allowed: Any, wanted: str = "") -> Iterator[Violation]:
         """Requires one of these values. A path such as ``disks[].encrypted`` checks each item of a non-empty list."""
@@ -219,11 +209,6 @@ class Resource(Part):
     @cached_property
     def is_patch(self) -> bool:
         return self.type.startswith("kubernetes:") and self.type.endswith("Patch")
-
-    @property
-    def first_edition(self) -> int:
-        """The first edition of the pack that checks resources of this type."""
-        return 2 if self.is_patch or self.kind == "ReplicationController" else 1
 
     @cached_property
     def is_eco2(self) -> bool:

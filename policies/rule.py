@@ -65,7 +65,6 @@ class Rule:
     """A convention of Eco² applies only to the resources of Eco²'s components."""
     is_style: bool = False
     """A rule of Eco²'s queue style applies only to the topologies that Eco² designs, and to vhosts that opt in."""
-    first_edition: int = 1
     stack_check: Callable[..., Violations] | None
     """The part of a resource rule that needs the whole stack."""
 
@@ -92,7 +91,6 @@ def rule(
     level: EnforcementLevel = EnforcementLevel.MANDATORY,
     is_convention: bool = False,
     is_style: bool = False,
-    first_edition: int = 1,
     stack_check: Callable[..., Violations] | None = None,
     **settings: Setting,
 ) -> Callable[[Callable[..., Violations]], Rule]:
@@ -109,7 +107,6 @@ def rule(
             level=level,
             is_convention=is_convention,
             is_style=is_style,
-            first_edition=first_edition,
             stack_check=stack_check,
         )
 

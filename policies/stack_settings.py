@@ -10,13 +10,14 @@ from difflib import get_close_matches
 from pathlib import Path
 from typing import Any
 
-from .judging import Report
 from .rule import EXEMPTIONS, Rule
 
 FOLDER = Path(__file__).parent
 LEVEL = "enforcementLevel"
 ALL = "all"
 """The entry with which Pulumi sets the level of every rule."""
+OBSOLETE = "enforce-edition"
+"""An entry that ``eco2 init --update`` removes."""
 
 
 def list_stack_names() -> list[str]:
@@ -39,17 +40,20 @@ def has_only_defaults(rules: Iterable[Rule], settings: Mapping[str, Mapping[str,
     )
 
 
-def setting_errors(rules: Iterable[Rule], settings: Mapping[str, Mapping[str, Any]]) -> Iterator[Report]:
-    """Yields a report for each unknown name, and each exemption without a reason. The engine checks the types."""
+def setting_errors(rules: Iterable[Rule], settings: Mapping[str, Mapping[str, Any]]) -> Iterator[str]:
+    """Yields an error for each unknown name, and each exemption without a reason. The engine checks the types."""
     allowed = {ALL: [LEVEL]} | {rule.name: [LEVEL, *rule.schema] for rule in rules}
     for name, given in sorted(settings.items()):
+        if name == OBSOLETE:
+            if given:
+                yield f"{name} is no longer a rule. Run `eco2 init --update`, or remove it from policies/<stack>.json."
+            continue
         if name not in allowed:
             closest = get_close_matches(name, allowed, cutoff=0)[0]
-            yield Report("", f"Unknown rule {name!r}. The closest name is {closest!r}.", edition=2)
+            yield f"Unknown rule {name!r}. The closest name is {closest!r}."
             continue
         for unknown in sorted(given.keys() - allowed[name]):
-            text = f"Unknown setting {unknown!r} of {name}. Allowed settings: {', '.join(allowed[name])}."
-            yield Report("", text, edition=2)
+            yield f"Unknown setting {unknown!r} of {name}. Allowed settings: {', '.join(allowed[name])}."
         for title, reason in given.get(EXEMPTIONS, {}).items():
             if not reason.strip():
-                yield Report("", f"The exemption of {title!r} from {name} needs a reason.")
+                yield f"The exemption of {title!r} from {name} needs a reason."

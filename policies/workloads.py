@@ -143,7 +143,7 @@ class PodTemplate(Pods):
     """The fields that a custom resource sets for the pods of its operator."""
 
     def __init__(self, pod: Part, containers: list[Part]) -> None:
-        Part.__init__(self, pod.resource, pod.path, pod.value, pod.edition)
+        Part.__init__(self, pod.resource, pod.path, pod.value)
         self.labels = {}
         self.init_containers = []
         # The fields of the pod also apply to the operator's own container.

@@ -36,6 +36,12 @@ def read_configuration(file: Path) -> dict[str, Any]:
     return rules
 
 
+def write_configuration(file: Path, rules: Mapping[str, Any]) -> None:
+    """Write a pack's configuration, with one rule on each line."""
+    rows = (f"  {json.dumps(rule)}: {json.dumps(chosen, ensure_ascii=False)}" for rule, chosen in rules.items())
+    file.write_text("{\n" + ",\n".join(rows) + "\n}\n", "utf-8")
+
+
 def format_options(packs: Mapping[Path, Path]) -> list[str]:
     """Return Pulumi's options for the packs. Raises ``CliError`` for an invalid configuration."""
     options = []

@@ -5,6 +5,7 @@ import re
 import shutil
 import sys
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +15,7 @@ from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import EXAMPLES, Checkout
 from eco2._base.text import read_ignore_file
-from eco2._project import imports, own_app, program_code, requirements, workflow
+from eco2._project import imports, own_app, policy_packs, program_code, requirements, workflow
 from eco2._project.build_context import find_ignore_file
 from eco2._project.private_files import GIT_IGNORED, PRIVATE_FILES
 from eco2._project.requirements import PACK
@@ -28,6 +29,8 @@ _DOCKERFILE = "Dockerfile"
 _LIBRARY_POLICIES = {"dev": "library.json", "prod": "library-prod.json"}
 _OBSOLETE_SETTING = re.compile(rb"(?m)^( +)eco2:refuseDataLoss:.*\n?(?:\1 +\S.*\n?)*")
 """``init`` of 0.10.0 has written this setting into Pulumi.yaml."""
+_OBSOLETE_RULE = "enforce-edition"
+"""``init`` of 0.10.0 has written this rule into the policy files."""
 _NOT_IN_IMAGE = (".github", ".lab", "Pulumi.yaml", "policies", "stacks")
 """A change to the deployment files must not build a new image."""
 
@@ -48,8 +51,10 @@ def update_project(checkout: Checkout, folder: Path) -> list[Path]:
         raise CliError(f"{folder} is a checkout of Eco², which deploys its own code. Update it with Git")
     files = _pin_wheel(folder, Wheel.from_package(checkout), aws=program_code.uses_name(folder, "settings.load"))
     _add_lines(folder / ".gitignore", *GIT_IGNORED)
-    file = folder / "Pulumi.yaml"
-    return list(dict.fromkeys([*files, *_prefix_imports(checkout, folder), *_remove_obsolete_setting(file)]))
+    files += _prefix_imports(checkout, folder)
+    files += _remove_obsolete_setting(folder / "Pulumi.yaml")
+    files += _remove_obsolete_rule(folder)
+    return list(dict.fromkeys(files))
 
 
 def _remove_obsolete_setting(file: Path) -> list[Path]:
@@ -58,6 +63,18 @@ def _remove_obsolete_setting(file: Path) -> list[Path]:
         return []
     file.write_bytes(content)
     return [Path(file.name)]
+
+
+def _remove_obsolete_rule(folder: Path) -> list[Path]:
+    changed = []
+    for file in sorted(folder.glob("policies/*.json")):
+        # An invalid file must not stop the update. A preview reports it.
+        with suppress(CliError):
+            rules = policy_packs.read_configuration(file)
+            if rules.pop(_OBSOLETE_RULE, None) is not None:
+                policy_packs.write_configuration(file, rules)
+                changed.append(file.relative_to(folder))
+    return changed
 
 
 def _prefix_imports(checkout: Checkout, folder: Path) -> list[Path]:

@@ -45,7 +45,7 @@ def list_mistakes(vhost: VhostModel, lists_exchanges: Callable[[Problem], bool])
 def require_existing_flag(problem: Problem) -> Problem:
     """A ``Vhost`` lists the exchanges of others, so any other unknown name is a mistake, even in a shared vhost."""
     if problem.cause is Cause.MISSING_EXCHANGE and problem.doubt == DECLARED_ELSEWHERE:
-        return replace(problem, text=f"{problem.text} or listed with existing=True", doubt="", is_strict=True)
+        return replace(problem, text=f"{problem.text} or listed with existing=True", doubt="")
     return problem
 
 

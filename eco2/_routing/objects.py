@@ -125,8 +125,6 @@ class Problem:
     """The name of the affected object, if that is not the subject's name."""
     scope: Hashable = None
     """Separates the problems of different vhosts."""
-    is_strict: bool = False
-    """Whether it is certain only because the subject's declaration must list the exchanges of others."""
     depends_on_broker: bool = False
     """Whether it is reported because the broker differs, or may differ, from RabbitMQ 4.2 with its defaults."""
     own_fix: str = ""
@@ -146,7 +144,7 @@ class Problem:
 
     @property
     def group(self) -> Hashable:
-        verdict = self.doubt, self.fix, self.is_strict, self.depends_on_broker
+        verdict = self.doubt, self.fix, self.depends_on_broker
         # An export can have hundreds of bindings to exclusive queues.
         is_foreign_queue = self.cause is Cause.MISSING_QUEUE and self.doubt and isinstance(self.subject, Binding)
         return self.scope, self.cause, None if is_foreign_queue else self.root or self.text, verdict

@@ -48,18 +48,12 @@ def spread_replicas(stack: Stack) -> Violations:
         replicas = max_replicas(stack, pods) or 1
         if replicas < 2 or share_a_node(pods):
             continue
-        edition = first_replicated_edition(pods)
         if kind == POSTGRES:
-            yield from (found.since_edition(edition) for found in pods.get_part("affinity").must_have(APART))
+            yield from pods.get_part("affinity").must_have(APART)
         elif kind in (*SERVERS, *MONITORING) and not is_spread(pods):
             path = ANTI_AFFINITY if kind in MONITORING else CONSTRAINTS
             wanted = f"one that spreads the {replicas} pods by {HOSTNAME}"
-            yield pods.make_violation(path, wanted).since_edition(edition)
-
-
-def first_replicated_edition(pods: Pods) -> int:
-    """The first edition counted only a workload's own replicas, not those of an autoscaler or a patch."""
-    return 1 if isinstance(pods.replicas, int) and pods.replicas > 1 else 2
+            yield pods.make_violation(path, wanted)
 
 
 def is_spread(pods: Pods) -> bool:
@@ -169,4 +163,4 @@ def require_disruption_budgets(stack: Stack) -> Violations:
         elif replicas > 1 and not has_budget and not share_a_node(pods):
             yield pods.resource.make_violation(
                 "spec.replicas", "a PodDisruptionBudget as well", f"{replicas} without a PodDisruptionBudget"
-            ).since_edition(first_replicated_edition(pods))
+            )

@@ -191,7 +191,7 @@ def forbid_public_access(resource: Resource) -> Violations:
     if resource.kind == PUBLIC_REPOSITORY:
         # Everybody may pull from such a repository, whatever its policy says.
         yield resource.make_violation("repositoryName", f"a repository of {REPOSITORY}", "open to everybody")
-    yield from (violation.since_edition(6) for violation in _find_public_data(resource))
+    yield from _find_public_data(resource)
 
 
 def _find_public_data(resource: Resource) -> Violations:

@@ -32,13 +32,11 @@ def require_broker_majority(cluster: Resource, least: int) -> Violations:
 def spread_brokers(cluster: Resource) -> Violations:
     """Each broker runs on its own node, so that a node failure takes only one replica of each queue."""
     counts = _with_override(cluster, "replicas", BROKER_SET)
-    replicas = next((count for count in counts if isinstance(count.value, int) and count.value > 1), None)
-    if replicas is None:
+    if not any(isinstance(count.value, int) and count.value > 1 for count in counts):
         return
     for terms in _with_override(cluster, f"affinity.podAntiAffinity.{REQUIRED}"):
         if not any(spreads_across_nodes(term, Pods(cluster)) for term in terms.list_items("")):
-            violation = terms.make_violation("", f"a term that spreads the brokers by {HOSTNAME}")
-            yield violation.since_edition(replicas.edition)
+            yield terms.make_violation("", f"a term that spreads the brokers by {HOSTNAME}")
 
 
 @rule(

@@ -70,17 +70,15 @@ def _check_pool_capacity(everything: list[Pods], unit: str, size: float, nodes: 
                 format_quantity(per_pod, unit),
             )
     together = {pods: steady_request(pods, unit) for pods in everything}
-    fits_without_surge = sum(together.values()) <= size * nodes
     # Updates take turns if room is short, so only the largest surge must fit.
     if updated := max(everything, key=lambda pods: surge_request(pods, unit), default=None):
         together[updated] += surge_request(updated, unit)
     if (total := sum(together.values())) > size * nodes:
         largest = max(together, key=lambda pods: together[pods])
         found = f"{format_quantity(together[largest], unit)} of {format_quantity(total, unit)} on all nodes of {name}"
-        # Workers had no surge in the first edition.
         yield _build_capacity_violation(
             largest, unit, f"together at most the {format_quantity(size * nodes, unit)} of {nodes}", found
-        ).since_edition(2 if fits_without_surge else 1)
+        )
 
 
 def _build_capacity_violation(pods: Pods, unit: str, wanted: str, found: str) -> Violation:

@@ -88,7 +88,7 @@ def protect_data(stack: Stack, kinds: list[str]) -> Violations:
     exempt = leaving | shared | maybe_shared
     for resource in stack.resources_of_kind(*kinds):
         if not (resource.protected or _is_named_for_deletion(resource) or resource.title in exempt):
-            yield resource.make_violation("protect", "true", False).since_edition(1 if resource.kind in DATA else 2)
+            yield resource.make_violation("protect", "true", False)
 
 
 def _is_named_for_deletion(resource: Resource) -> bool:

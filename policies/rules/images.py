@@ -5,7 +5,7 @@ from fnmatch import fnmatchcase
 
 from ..operators import IMAGES, list_parts, list_pod_templates
 from ..resources import UNKNOWN, Part, Resource, Stack
-from ..rule import EnforcementLevel, Setting, Violations, is_named, rule
+from ..rule import EnforcementLevel, Setting, Violations, rule
 from ..workloads import CLUSTER, POSTGRES, WITH_PODS, WORKLOADS, Pods
 from .aws import REPOSITORY
 
@@ -16,7 +16,6 @@ ECR = re.compile(r"\d{12}\.dkr\.ecr\.[a-z0-9-]+\.amazonaws\.com/(?P<name>.+)")
 WITH_IMAGES = (*WITH_PODS, *CATALOGS)
 OPERATOR_DEFAULT = "rabbitmq:<the operator's default>"
 """The cluster operator's default image, which has a version as its tag."""
-ANY_ECR_APP = "*.dkr.ecr.*.amazonaws.com/eco2-app"
 
 
 def list_images(resource: Resource) -> list[Part]:
@@ -84,11 +83,6 @@ def is_approved(name: str, patterns: list[str]) -> bool:
     return False
 
 
-def first_rejecting_edition(name: str, patterns: list[str]) -> int:
-    """The first edition let a ``*`` in the host match a ``/``, and approved Eco²'s app from every ECR account."""
-    return 2 if is_named(name, [*patterns, ANY_ECR_APP]) else 1
-
-
 def limit_ecr_accounts(stack: Stack, repositories: list[str], own: list[str]) -> Violations:
     """Requires an ECR repository that is not listed to be one of the stack's, because any account can use any name."""
     approved = [*repositories, *own]
@@ -102,8 +96,7 @@ def limit_ecr_accounts(stack: Stack, repositories: list[str], own: list[str]) ->
             declared = [] if match["name"] in listed else stack.resources_of_kind(REPOSITORY)
             urls = [ecr.outputs.get("repositoryUrl", UNKNOWN) for ecr in declared if ecr.get("name") == match["name"]]
             if match[0] not in urls:
-                violation = image.make_violation("", "an ECR repository that is listed, or that this stack creates")
-                yield violation.since_edition(first_rejecting_edition(match[0], approved))
+                yield image.make_violation("", "an ECR repository that is listed, or that this stack creates")
 
 
 @rule(
@@ -138,5 +131,4 @@ def limit_image_registries(resource: Resource, repositories: list[str], own: lis
     for image in list_images(resource):
         name = full_repository_name(str(image.value))
         if not is_approved(name, repositories) and not ECR.fullmatch(name):
-            violation = image.make_violation("", f"one of {', '.join(repositories)}")
-            yield violation.since_edition(first_rejecting_edition(name, repositories))
+            yield image.make_violation("", f"one of {', '.join(repositories)}")

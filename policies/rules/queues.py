@@ -152,9 +152,7 @@ def require_dead_letter_queues(stack: Stack) -> Violations:
         exchange = route.get("dead-letter-exchange")
         if isinstance(exchange, str) and not is_delay(route) and not keepers:
             wanted = f"a key by which {exchange or 'the default exchange'} leads to a dead-letter queue that exists"
-            # Earlier editions did not notice that the broker ignores the policy.
-            is_applied = topology.vhost.settings[queue].get("dead-letter-exchange") == exchange
-            yield route.make_violation("dead-letter-routing-key", wanted).since_edition(1 if is_applied else 3)
+            yield route.make_violation("dead-letter-routing-key", wanted)
         for keeper in keepers:
             kept = get_definition(topology, keeper)
             ttl = route.get("message-ttl")

@@ -12,7 +12,6 @@ _EVERYBODY = ("system:anonymous", "system:authenticated", "system:serviceaccount
     "Role",
     "RoleBinding",
     remedy="Grant named verbs on named resources to specific users, groups or ServiceAccounts",
-    first_edition=6,
 )
 def forbid_broad_roles(resource: Resource) -> Violations:
     """No role allows everything, and no binding grants `cluster-admin`, or a role to all users or ServiceAccounts."""

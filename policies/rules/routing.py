@@ -20,14 +20,7 @@ def _to_violations(stack: Stack, problems: Iterable[Problem], exempt: dict[str, 
     reported = (problem for problem in problems if _is_reported(problem, exempt, accepted.get(problem.scope)))
     for finding in group_problems(reported):
         text = checks.format_finding(finding)
-        violation = Violation(finding.subject.origin, "", None, "", text=text, is_notice=not finding.is_certain)
-        yield violation.since_edition(_get_first_edition(finding.problems[0]))
-
-
-def _get_first_edition(problem: Problem) -> int:
-    if problem.cause is Cause.COPIED_DEAD_LETTER:
-        return 5
-    return 4 if problem.depends_on_broker or problem.is_strict else 3
+        yield Violation(finding.subject.origin, "", None, "", text=text, is_notice=not finding.is_certain)
 
 
 def _is_reported(problem: Problem, exempt: dict[str, str], accepted: Acceptances | None) -> bool:
@@ -40,31 +33,31 @@ def _is_reported(problem: Problem, exempt: dict[str, str], accepted: Acceptances
     return resource.is_declared and not any(map(resource.has_title, exempt))
 
 
-@rule(remedy="Correct it, or the object never becomes ready", first_edition=3, exempt=EXEMPT)
+@rule(remedy="Correct it, or the object never becomes ready", exempt=EXEMPT)
 def require_valid_topology(stack: Stack, exempt: dict[str, str]) -> Violations:
     """RabbitMQ and its operators accept every plugin, queue, exchange, binding and policy."""
     return _to_violations(stack, checks.find_refusals(stack), exempt)
 
 
-@rule(remedy="Declare it once, or give each its own spec.name", first_edition=3, exempt=EXEMPT)
+@rule(remedy="Declare it once, or give each its own spec.name", exempt=EXEMPT)
 def forbid_duplicate_declarations(stack: Stack, exempt: dict[str, str]) -> Violations:
     """Only one resource declares each vhost, queue, exchange and policy of a broker."""
     return _to_violations(stack, checks.find_duplicates(stack), exempt)
 
 
-@rule(remedy="Correct or remove the setting", first_edition=3, exempt=EXEMPT)
+@rule(remedy="Correct or remove the setting", exempt=EXEMPT)
 def forbid_ignored_settings(stack: Stack, exempt: dict[str, str]) -> Violations:
     """The broker applies every policy, argument and wildcard that it accepts."""
     return _to_violations(stack, checks.find_ignored(stack), exempt)
 
 
-@rule(remedy="Route these messages to a queue that keeps them", first_edition=3, exempt=EXEMPT)
+@rule(remedy="Route these messages to a queue that keeps them", exempt=EXEMPT)
 def forbid_message_loss(stack: Stack, exempt: dict[str, str]) -> Violations:
     """Dead-letter and alternate exchanges lead to queues, which the broker does not delete."""
     return _to_violations(stack, checks.find_losses(stack), exempt)
 
 
-@rule(remedy="End the route in a queue without a dead-letter exchange", first_edition=3, exempt=EXEMPT)
+@rule(remedy="End the route in a queue without a dead-letter exchange", exempt=EXEMPT)
 def forbid_message_loops(stack: Stack, exempt: dict[str, str]) -> Violations:
     """A dead letter returns only to its own queue, and only after a rejection and a delay."""
     return _to_violations(stack, checks.find_loops(stack), exempt)

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from ..operators import CONFIGURATION, EDITION, list_parts
+from ..operators import CONFIGURATION, list_parts
 from ..resources import Resource, as_mapping, is_within_path
 from ..rule import Setting, Violations, rule
 from ..workloads import Pods, pod_rule
@@ -77,7 +77,7 @@ def forbid_literal_secrets(pods: Pods, harmless: list[str]) -> Violations:
         # The Kubernetes plugin marks a whole list as secret if any value in it is, so the value cannot be named.
         if any(is_within_path(path, pods.property_path(field)) for path in pods.resource.properties.secrets):
             wanted = "no secret Output in env, command, args or image: the cluster stores them in plain text"
-            yield pods.make_violation(field, wanted, "secret").since_edition(2)
+            yield pods.make_violation(field, wanted, "secret")
     for container in pods.containers:
         for entry in container.list_items("env"):
             name = str(entry.get("name", ""))
@@ -99,10 +99,10 @@ def forbid_secrets_in_config_maps(config_map: Resource) -> Violations:
         if looks_secret(text) or config_map.is_secret(f"data.{key}"):
             yield config_map.make_violation(f"data.{key}", "a Secret", "a secret in plain text")
         elif isinstance(text, str) and _BROKER_PASSWORD.search(text):
-            yield config_map.make_violation(f"data.{key}", "a Secret", "a password in plain text").since_edition(6)
+            yield config_map.make_violation(f"data.{key}", "a Secret", "a password in plain text")
 
 
-@rule(*CONFIGURATION, remedy="Remove the value, and let the operator read it from a Secret", first_edition=EDITION)
+@rule(*CONFIGURATION, remedy="Remove the value, and let the operator read it from a Secret")
 def forbid_secrets_in_configuration(resource: Resource) -> Violations:
     """The configuration in a custom resource holds no secret, because the cluster stores it in plain text."""
     for settings in list_parts(resource, CONFIGURATION):

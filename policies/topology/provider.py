@@ -42,10 +42,6 @@ class ProviderResource(Resource):
     def has_title(self, title: str) -> bool:
         return title == self._title
 
-    @property
-    def first_edition(self) -> int:
-        return 4
-
 
 def list_provider_resources(stack: Stack) -> list[ProviderResource]:
     return list(map(ProviderResource, stack.resources_of_kind(*_KINDS)))

@@ -42,7 +42,7 @@ def list_work_queues(stack: Stack) -> Iterator[tuple[DeclaredVhost, Queue]]:
 
 
 def list_policies(topology: DeclaredVhost, target: Destination) -> list[Resource]:
-    """Returns the matching policies by priority. The first edition did not count a user's policy without applyTo."""
+    """Returns the matching policies by priority. A user's policy counts only if it sets ``applyTo``."""
     policies = (policy.origin for policy in topology.vhost.list_matching_policies(target))
     return [policy for policy in policies if policy.has_queue_style or policy.get("spec.applyTo")]
 

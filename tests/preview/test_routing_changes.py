@@ -35,8 +35,8 @@ def repository(tmp_path: Path) -> Repository:
     return create_small_project(tmp_path, build_program(), has_policies=True)
 
 
-def test_older_edition_still_gets_losses_and_impossible_updates(repository: Repository) -> None:
-    repository.write("policies/dev.json", json.dumps({"protect-data": {"kinds": []}}))
+def test_losses_and_impossible_updates_are_reported_without_their_rules(repository: Repository) -> None:
+    repository.write("policies/dev.json", json.dumps({"all": "disabled"}))
     repository.shell(COMMIT)
     repository.write("__main__.py", build_program(LAZY, binding("events", "orders", "order.#")))
     report = repository.shell(PREVIEW, fails=True)
@@ -45,7 +45,7 @@ def test_older_edition_still_gets_losses_and_impossible_updates(repository: Repo
     assert "forbid-ignored-settings" not in section(report, Section.REFUSED)
 
 
-def test_current_edition_blocks_an_ignored_policy(repository: Repository) -> None:
+def test_ignored_policy_is_blocked(repository: Repository) -> None:
     repository.write("__main__.py", build_program(LAZY))
     assert "ignores the whole policy" in section(repository.shell(PREVIEW, fails=True), Section.REFUSED)
 

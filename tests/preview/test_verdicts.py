@@ -220,9 +220,3 @@ def test_second_consumer_of_a_queue_needs_a_review(preview: Preview) -> None:
     report = preview("queues", [add(MAILER.replace('"mails"', '"invoices"'))])
     assert report.startswith("Review carefully")
     assert "to read (invoices)" in report
-
-
-def test_earlier_edition_gets_a_review_and_an_advisory(preview: Preview) -> None:
-    report = preview("stack", [LOAD_BALANCER, edit("policies/prod.json", '"edition": 6', '"edition": 5')])
-    assert report.startswith("Review carefully")
-    assert re.search(r"forbid-public-services: RabbitmqCluster.*This check is new", report)

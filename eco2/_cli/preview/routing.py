@@ -1,4 +1,4 @@
-"""Reports what a change does to RabbitMQ's routing, whichever rules and edition the stack's policy file enforces."""
+"""Reports what a change does to RabbitMQ's routing, whichever rules the stack's policy file enforces."""
 
 from collections.abc import Iterable, Iterator
 from functools import partial

@@ -13,6 +13,7 @@ from eco2._cli.preflight.nodes import creates_storage_class, find_application_no
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError
+from eco2._project.policy_packs import write_configuration
 from infra.library.kubernetes.resources import amount
 
 _LEVEL = "enforcementLevel"
@@ -107,8 +108,7 @@ class PolicyFile:
 
     def write(self) -> None:
         if self.describe_changes():
-            rows = (f"  {json.dumps(rule)}: {json.dumps(chosen)}" for rule, chosen in self._rules.items())
-            self._file.write_text("{\n" + ",\n".join(rows) + "\n}\n", "utf-8")
+            write_configuration(self._file, self._rules)
 
 
 def _user_supplied_images(plan: SetupPlan) -> Iterator[str]:

@@ -155,12 +155,13 @@ def test_last_releases_project_passes_current_policies(project: Project, monkeyp
     assert violations_by_rule(stack, project.policy_file or project.stack) == {}
 
 
-def test_last_releases_policy_settings_are_still_valid(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_policy_setting_is_removed_only_with_an_upgrade_step(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(stack_settings, "FOLDER", LAST_RELEASE.root / "policies")
     known = {(rule.name, key) for rule in RULES for key in (stack_settings.LEVEL, *rule.settings)}
     known.add((stack_settings.ALL, stack_settings.LEVEL))
     for stack in stack_settings.list_stack_names():
-        assert {(rule, key) for rule, choice in stack_settings.load_settings(stack).items() for key in choice} <= known
+        used = {(rule, key) for rule, choice in stack_settings.load_settings(stack).items() for key in choice}
+        assert [rule for rule, _ in used - known if f"`{rule}`" not in read_upgrade_steps()] == []
 
 
 def test_setting_is_removed_or_retyped_only_with_an_upgrade_step() -> None:

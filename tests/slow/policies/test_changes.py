@@ -85,9 +85,9 @@ def test_harmless_change_is_allowed(change: Change) -> None:
 
 
 def test_every_rule_has_blocked_change_case() -> None:
-    assert {"enforce-edition", "enforce-queue-style", *(change.rule for change in BLOCKED)} == {
-        rule.name for rule in RULES
-    }, "some rules have no change that violates them"
+    assert {"enforce-queue-style", *(change.rule for change in BLOCKED)} == {rule.name for rule in RULES}, (
+        "some rules have no change that violates them"
+    )
 
 
 def test_cases_include_forty_harmful_and_ten_harmless_changes() -> None:

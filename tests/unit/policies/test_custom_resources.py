@@ -1,4 +1,4 @@
-"""Tests the checks of the sixth edition: the parts of custom resources, RBAC and public buckets."""
+"""Tests the checks of the parts of custom resources, RBAC and public buckets."""
 
 from typing import Any
 
@@ -149,10 +149,9 @@ CASES = [
 
 
 @pytest.mark.parametrize("case", CASES, ids=str)
-def test_violation_is_refused_only_from_the_sixth_edition(case: Case) -> None:
+def test_violation_is_refused_without_printing_a_secret(case: Case) -> None:
     case.check()
     found = reports(rule(case.rule), Stack(case.bad), case.settings)
-    assert {report.edition for report in found} == {6}
     assert "hunter2" not in str(found)
 
 
@@ -160,6 +159,6 @@ def test_listed_broker_may_have_a_load_balancer() -> None:
     assert not messages(PUBLIC, custom(BROKER, "spec.service.type", "LoadBalancer"), services=["shop/it"])
 
 
-def test_violation_of_an_earlier_edition_is_reported_once_and_still_blocks() -> None:
+def test_violation_in_a_brokers_override_is_reported_once() -> None:
     broker = custom(BROKER, f"{POD}.hostNetwork", True)
-    assert [report.edition for report in reports(rule("forbid-host-access"), Stack((broker,)), {})] == [1]
+    assert len(reports(rule("forbid-host-access"), Stack((broker,)), {})) == 1

@@ -145,7 +145,7 @@ def test_reject_publish_is_advised_only_where_it_keeps_dead_letters(settings: di
     assert ("reject-publish" in finding.fix) == can_refuse
 
 
-def test_copied_dead_letters_block_from_edition_5() -> None:
+def test_copied_dead_letters_block() -> None:
     resources = [topologies.exchange("dead", "fanout")]
     for name in ("mail", "bills"):
         resources += [
@@ -153,9 +153,8 @@ def test_copied_dead_letters_block_from_edition_5() -> None:
             topologies.queue(f"{name}.dlq", x_delivery_limit=-1),
             topologies.binding("dead", f"{name}.dlq", name),
         ]
-    for edition, level in ((4, "advisory"), (5, "blocked")):
-        [line] = topologies.analyze(resources, {"enforce-edition": {"edition": edition}})
-        assert line.startswith(f"{level} forbid-message-loops")
+    [line] = topologies.analyze(resources)
+    assert line.startswith("blocked forbid-message-loops")
 
 
 def test_exchange_that_a_shovel_reads_needs_no_binding() -> None:

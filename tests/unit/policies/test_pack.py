@@ -115,7 +115,7 @@ def test_every_rule_has_passing_and_failing_case() -> None:
         importlib.import_module(f"tests.unit.policies.{file.stem}") for file in Path(__file__).parent.glob("test_*")
     ]
     cases = [case for module in modules for case in getattr(module, "CASES", [])]
-    assert {"enforce-edition", "enforce-queue-style", *(case.rule for case in cases)} == {rule.name for rule in RULES}
+    assert {"enforce-queue-style", *(case.rule for case in cases)} == {rule.name for rule in RULES}
 
 
 @pytest.mark.parametrize(

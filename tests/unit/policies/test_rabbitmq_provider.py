@@ -42,14 +42,13 @@ def judge(parts: list[Resource], settings: dict[str, Any] | None = None) -> list
 
 
 @pytest.mark.parametrize("place", ["arguments", "JSON", "policy"])
-def test_misspelt_exchange_blocks_from_edition_4_until_it_is_exempt(place: str) -> None:
+def test_misspelt_exchange_blocks_until_it_is_exempt(place: str) -> None:
     assert judge(dead_letters_to("failed")[place]) == []
     misspelt = dead_letters_to("fialed")[place]
     title = misspelt[-1].title
-    for edition, level in ((3, "advisory"), (4, "blocked")):
-        [line] = judge(misspelt, {"enforce-edition": {"edition": edition}})
-        assert line.startswith(f"{level} forbid-message-loss: {title}: ")
-        assert "goes to fialed, which is not declared" in line
+    [line] = judge(misspelt)
+    assert line.startswith(f"blocked forbid-message-loss: {title}: ")
+    assert "goes to fialed, which is not declared" in line
     assert judge(misspelt, {"forbid-message-loss": {"exempt": {title: "A client declares it."}}}) == []
 
 

@@ -11,8 +11,6 @@ from pulumi.runtime import rpc
 from eco2._routing.key_index import KeyIndex
 from eco2._routing.keys import Keys, format_keys, parse_pattern
 from policies.resources import Resource
-from policies.rules.editions import CURRENT_EDITION
-from policies.stack_settings import list_stack_names, load_settings
 from policies.topology.vhosts import EXISTING_EXCHANGES
 from tests.common.policies.pack import Case, changed, messages
 from tests.common.policies.topologies import (
@@ -156,19 +154,17 @@ UNDECIDED = {
 
 
 @pytest.mark.parametrize("case", CASES, ids=str)
-def test_mistake_blocks_from_edition_3(case: Case) -> None:
-    for edition, level in ((2, "advisory"), (3, "blocked")):
-        found = analyze(case.bad, {"enforce-edition": {"edition": edition}, "enforce-queue-style": {"vhosts": ["*"]}})
-        assert any(line.startswith(f"{level} {case.rule}") and case.says in line for line in found), found
-        assert "itself failed" not in str(found)
+def test_mistake_blocks(case: Case) -> None:
+    found = analyze(case.bad, {"enforce-queue-style": {"vhosts": ["*"]}})
+    assert any(line.startswith(f"blocked {case.rule}") and case.says in line for line in found), found
+    assert "itself failed" not in str(found)
 
 
 @pytest.mark.parametrize("parents", ["kubernetes:yaml/v2:ConfigFile", TOPOLOGY, f"eco2:rabbitmq:Vhost${TOPOLOGY}"])
-def test_mistake_in_a_file_or_component_blocks_only_from_edition_3(parents: str) -> None:
+def test_mistake_in_a_file_or_component_blocks(parents: str) -> None:
     resources = [within(parents, resource) for resource in shop(orders(queue_mode="lazy"))]
-    for edition, level in ((1, "advisory"), (2, "advisory"), (3, "blocked")):
-        [line] = analyze(resources, {"enforce-edition": {"edition": edition}})
-        assert line.startswith(f"{level} {IGNORED}")
+    [line] = analyze(resources)
+    assert line.startswith(f"blocked {IGNORED}")
 
 
 @pytest.mark.parametrize("parents", ["my:own:Component", TOPOLOGY, f"eco2:rabbitmq:Vhost${TOPOLOGY}"])
@@ -241,10 +237,9 @@ def test_exemption_accepts_a_loss() -> None:
 def test_exemption_under_all_disabled_hides_neither_its_rule_nor_its_cause() -> None:
     resources = shop(*(queue(name, x_dead_letter_exchange="gone") for name in "abc"))
     exemption = {LOSS: {"exempt": {"Queue shop/a": "Test data."}}}
-    for edition, level in ((3, "advisory"), (4, "blocked")):
-        [line] = analyze(resources, exemption | {"enforce-edition": {"edition": edition}}, file="routing")
-        assert line.startswith(f"{level} {LOSS}: Queue shop/b: ")
-        assert "The same applies to c. " in line
+    [line] = analyze(resources, exemption, file="routing")
+    assert line.startswith(f"blocked {LOSS}: Queue shop/b: ")
+    assert "The same applies to c. " in line
 
 
 def test_same_mistake_in_two_vhosts_is_reported_twice() -> None:
@@ -252,12 +247,11 @@ def test_same_mistake_in_two_vhosts_is_reported_twice() -> None:
     assert len(analyze([*resources, *map(on_second_broker, resources)])) == 2
 
 
-def test_vhost_component_must_list_the_exchanges_of_others_from_edition_4() -> None:
+def test_vhost_component_must_list_the_exchanges_of_others() -> None:
     unlisted = within("eco2:rabbitmq:Vhost", queue("mail", x_dead_letter_exchange="theirs"))
-    for edition, level in ((3, "advisory"), (4, "blocked")):
-        [line] = analyze([unlisted], {"enforce-edition": {"edition": edition}})
-        assert line.startswith(f"{level} {LOSS}")
-        assert "existing=True" in line
+    [line] = analyze([unlisted])
+    assert line.startswith(f"blocked {LOSS}")
+    assert "existing=True" in line
     assert not analyze([changed(unlisted, "metadata.annotations", {EXISTING_EXCHANGES: "theirs"})])
 
 
@@ -294,8 +288,9 @@ def test_first_violation_names_the_missing_policy_file() -> None:
     assert "staging.json" not in str([others, analyze(shop(), file="prod")])
 
 
-def test_policy_files_enforce_the_current_edition() -> None:
-    assert {load_settings(name)["enforce-edition"]["edition"] for name in list_stack_names()} == {CURRENT_EDITION}
+def test_file_with_only_levels_does_not_count_as_missing() -> None:
+    [line] = analyze(shop(orders(queue_mode="lazy")), file="routing")
+    assert "is missing" not in line
 
 
 def test_index_finds_exactly_the_keys_that_two_patterns_share() -> None:

@@ -49,28 +49,27 @@ REFUSED_BY_OLD = {
 }
 
 
-def judge(*edits: Resource, edition: int = 4) -> list[str]:
-    found = analyze(shop(*edits), {"enforce-edition": {"edition": edition}})
+def judge(*edits: Resource) -> list[str]:
+    found = analyze(shop(*edits))
     return [line for line in found if line.split()[1].rstrip(":") in RULES]
 
 
-def list_levels(*edits: Resource, edition: int = 4) -> list[str]:
-    return [line.split()[0] for line in judge(*edits, edition=edition)]
+def list_levels(*edits: Resource) -> list[str]:
+    return [line.split()[0] for line in judge(*edits)]
 
 
 @pytest.mark.parametrize("says", REFUSED_BY_NEW)
-def test_new_refusal_blocks_from_edition_4(says: str) -> None:
+def test_new_refusal_blocks_only_on_the_new_series(says: str) -> None:
     edit = REFUSED_BY_NEW[says]
     [line] = judge(NEW, edit)
     assert line.startswith(f"blocked require-valid-topology: {edit.title}: on RabbitMQ 4.3, ")
     assert says in line
-    assert list_levels(NEW, edit, edition=3) == ["advisory"]
     assert not judge(OLD, edit)
 
 
 @pytest.mark.parametrize("says", REFUSED_BY_OLD)
 def test_new_feature_blocks_only_on_the_old_series(says: str) -> None:
-    [line] = judge(OLD, REFUSED_BY_OLD[says], edition=3)
+    [line] = judge(OLD, REFUSED_BY_OLD[says])
     assert line.startswith("blocked")
     assert says in line
     assert not judge(NEW, REFUSED_BY_OLD[says])
@@ -85,8 +84,8 @@ def test_unknown_series_makes_each_difference_one_advisory(reason: str) -> None:
 
 
 @pytest.mark.parametrize("brokers", [(NEW,), (NEWER,), *UNKNOWN_BROKERS.values()])
-def test_mistake_in_every_series_still_blocks_in_edition_3(brokers: tuple[Resource, ...]) -> None:
-    assert list_levels(*brokers, policy("parked", mesage_ttl=1), edition=3).count("blocked") == 1
+def test_mistake_in_every_series_blocks(brokers: tuple[Resource, ...]) -> None:
+    assert list_levels(*brokers, policy("parked", mesage_ttl=1)).count("blocked") == 1
 
 
 def test_newer_series_gets_only_advisories() -> None:
@@ -95,12 +94,9 @@ def test_newer_series_gets_only_advisories() -> None:
     assert list_levels(NEWER, TRANSIENT, policy("parked", compression="zstd")) == ["advisory"] * 3
 
 
-@pytest.mark.parametrize(
-    ("tag", "edition", "level"),
-    [("latest", 4, "advisory"), ("4.1", 3, "blocked"), ("4.3", 3, "advisory"), ("4.3", 4, "blocked")],
-)
-def test_mirroring_blocks_on_rabbitmq_4(tag: str, edition: int, level: str) -> None:
-    assert list_levels(broker(f"rabbitmq:{tag}"), policy("parked", ha_mode="all"), edition=edition) == [level]
+@pytest.mark.parametrize(("tag", "level"), [("latest", "advisory"), ("4.1", "blocked"), ("4.3", "blocked")])
+def test_mirroring_blocks_on_rabbitmq_4(tag: str, level: str) -> None:
+    assert list_levels(broker(f"rabbitmq:{tag}"), policy("parked", ha_mode="all")) == [level]
 
 
 @pytest.mark.parametrize(
@@ -118,7 +114,6 @@ def test_mirroring_blocks_on_rabbitmq_4(tag: str, edition: int, level: str) -> N
 def test_configuration_decides_about_transient_queues(tag: str, config: Any, levels: list[str]) -> None:
     configured = broker(f"rabbitmq:{tag}", config)
     assert list_levels(configured, TRANSIENT) == levels
-    assert "blocked" not in list_levels(configured, TRANSIENT, edition=3)
 
 
 def test_rabbitmq_3_has_mirroring_and_no_default_delivery_limit() -> None:
@@ -128,7 +123,7 @@ def test_rabbitmq_3_has_mirroring_and_no_default_delivery_limit() -> None:
 
 
 def test_value_that_each_series_refuses_differently_blocks_once() -> None:
-    assert list_levels(queue("orders", "classic", x_queue_version=3), edition=3) == ["blocked"]
+    assert list_levels(queue("orders", "classic", x_queue_version=3)) == ["blocked"]
 
 
 def test_permit_in_advanced_config_is_undecided() -> None:
@@ -146,9 +141,8 @@ def test_permit_in_advanced_config_is_undecided() -> None:
         (queue("orders", x_delayed_retry_type="always"), "works only with one of all"),
     ],
 )
-def test_incomplete_delayed_retry_blocks_from_edition_4(edit: Resource, says: str) -> None:
+def test_incomplete_delayed_retry_blocks(edit: Resource, says: str) -> None:
     assert any(line.startswith("blocked") and says in line for line in judge(NEW, edit))
-    assert "blocked" not in list_levels(NEW, edit, edition=3)
 
 
 def test_unknown_retry_delay_does_not_count_as_missing() -> None:

@@ -162,11 +162,12 @@ def test_exemption_without_a_resource_gets_a_notice() -> None:
         ({"require-probe": {}}, "The closest name is 'require-probes'."),
         ({"limit-image-registries": {"onw": []}}, "Unknown setting 'onw' of limit-image-registries"),
         ({"require-probes": {"exempt": {"Deployment shop/web": " "}}}, "needs a reason"),
+        ({"enforce-edition": {"edition": 6}}, "Run `eco2 init --update`"),
     ],
 )
 def test_invalid_settings_are_named(settings: dict[str, Any], expected: str) -> None:
-    [report] = setting_errors(RULES, {"all": {}, **settings})
-    assert expected in report.message
+    [error] = setting_errors(RULES, {"all": {}, "enforce-edition": {}, **settings})
+    assert expected in error
 
 
 SCALER = declared("autoscaling/v2:HorizontalPodAutoscaler", spec={"scaleTargetRef": {"name": "web"}, "maxReplicas": 5})
@@ -176,25 +177,25 @@ SURGING = changed(LARGE, "spec.strategy", {"rollingUpdate": {"maxSurge": 1}})
 
 
 @pytest.mark.parametrize(
-    ("name", "resources", "settings", "edition"),
+    ("name", "resources", "settings"),
     [
-        ("forbid-privileges", [deployment(kind="DeploymentPatch", securityContext={"privileged": True})], {}, 2),
-        ("forbid-privileges", [deployment(securityContext={"privileged": True})], {}, 1),
-        ("spread-replicas", [deployment(), SCALER], {}, 2),
-        ("spread-replicas", [REPLICATED, SCALER], {}, 1),
-        ("require-disruption-budgets", [deployment(), SCALER], {}, 2),
-        ("require-disruption-budgets", [REPLICATED, SCALER], {}, 1),
-        ("limit-image-registries", [deployment(image=f"{OTHER_ECR}:1")], {}, 2),
-        ("limit-image-registries", [deployment(image=f"{OTHER_ECR}-other:1")], {}, 1),
-        ("limit-image-registries", [deployment(image="ghcr.io/team/web:1")], {"own": ["*/web"]}, 2),
-        ("limit-image-registries", [deployment(image="ghcr.io/team/web:1")], {"own": ["*/api"]}, 1),
-        ("limit-requests-to-nodes", [SURGING], {"nodes": {"other": "1"}}, 2),
-        ("limit-requests-to-nodes", [SURGING, LARGE], {"nodes": {"other": "1"}}, 1),
-        ("protect-data", [declared("core/v1:Secret")], {"kinds": ["Secret"]}, 2),
-        ("protect-data", [declared("core/v1:Namespace")], {}, 1),
+        ("forbid-privileges", [deployment(kind="DeploymentPatch", securityContext={"privileged": True})], {}),
+        ("forbid-privileges", [deployment(securityContext={"privileged": True})], {}),
+        ("spread-replicas", [deployment(), SCALER], {}),
+        ("spread-replicas", [REPLICATED, SCALER], {}),
+        ("require-disruption-budgets", [deployment(), SCALER], {}),
+        ("require-disruption-budgets", [REPLICATED, SCALER], {}),
+        ("limit-image-registries", [deployment(image=f"{OTHER_ECR}:1")], {}),
+        ("limit-image-registries", [deployment(image=f"{OTHER_ECR}-other:1")], {}),
+        ("limit-image-registries", [deployment(image="ghcr.io/team/web:1")], {"own": ["*/web"]}),
+        ("limit-image-registries", [deployment(image="ghcr.io/team/web:1")], {"own": ["*/api"]}),
+        ("limit-requests-to-nodes", [SURGING], {"nodes": {"other": "1"}}),
+        ("limit-requests-to-nodes", [SURGING, LARGE], {"nodes": {"other": "1"}}),
+        ("protect-data", [declared("core/v1:Secret")], {"kinds": ["Secret"]}),
+        ("protect-data", [declared("core/v1:Namespace")], {}),
     ],
 )
-def test_violation_has_the_first_edition_that_reported_it(
-    name: str, resources: list[Resource], settings: dict[str, Any], edition: int
-) -> None:
-    assert {report.edition for report in reports(rule(name), Stack(tuple(resources)), settings)} == {edition}
+def test_rule_refuses_a_users_resource(name: str, resources: list[Resource], settings: dict[str, Any]) -> None:
+    found = reports(rule(name), Stack(tuple(resources)), settings)
+    assert {report.is_notice for report in found} == {False}
+    assert "itself failed" not in str(found)

@@ -39,6 +39,20 @@ def test_update_ignores_private_files_and_removes_obsolete_setting(
     assert ignored.split() == private
 
 
+def test_update_removes_obsolete_rule_from_policy_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    create_project(Checkout.locate_current(), tmp_path, "celery")
+    monkeypatch.setattr(project, "_pin_wheel", lambda *_, **__: [])
+    monkeypatch.setattr(project.Wheel, "from_package", lambda _: None)
+    file = tmp_path / "policies" / "dev.json"
+    current = file.read_text().replace("{\n", '{\n  "require-probes": {"exempt": {"Job a/b": "점검용"}},\n')
+    file.write_text(current.replace("{\n", '{\n  "enforce-edition": {"edition": 6},\n'), "utf-8")
+    file.with_name("invalid.json").write_text("{")
+
+    assert project.update_project(Checkout.locate_current(), tmp_path) == [Path("policies/dev.json")]
+
+    assert file.read_text("utf-8") == current
+
+
 def test_update_prefixes_only_imports_of_eco2s_modules(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     create_project(Checkout.locate_current(), tmp_path, "celery")
     monkeypatch.setattr(project, "_pin_wheel", lambda *_, **__: [])
