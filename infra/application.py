@@ -11,7 +11,7 @@ if not IN_CHECKOUT:
     from ..app.gateway.hosts import ANY_HOST, Hosts, normalize_hosts
     from ..app.gateway.public import ANSWER_SECONDS, BODY_SECONDS, HTTP_PORT, HTTPS_PORT, IDLE_SECONDS
     from ..app.gateway.public import Tokens, normalize_origins
-    from ..app.topology import ECO2, SERVICES, VHOST, model_timeout
+    from ..app.topology import model_timeout
 else:
     from app import topology
     from app.gateway.bootstrap import HEALTH_PORT, HEALTH_TLS_PORT, METRICS_PORT, Address, Certificate, Gateway
@@ -20,4 +20,4 @@ else:
     from app.gateway.hosts import ANY_HOST, Hosts, normalize_hosts
     from app.gateway.public import ANSWER_SECONDS, BODY_SECONDS, HTTP_PORT, HTTPS_PORT, IDLE_SECONDS
     from app.gateway.public import Tokens, normalize_origins
-    from app.topology import ECO2, SERVICES, VHOST, model_timeout
+    from app.topology import model_timeout

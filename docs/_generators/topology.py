@@ -6,7 +6,7 @@ from pathlib import Path
 
 from app import topology
 from infra.library.rabbitmq.model import draw_topology
-from infra.library.rabbitmq.protocols import complete_definitions
+from infra.services.broker import convert_topology
 
 _ROOT = Path(__file__).parents[2]
 PAGES = (_ROOT / "README.md", _ROOT / "docs" / "explanation" / "architecture.md")
@@ -19,7 +19,7 @@ def draw_scan_queues() -> str:
     retry = topology.SCAN_LADDER[0].name
     exchanges = {topology.SCAN.name, topology.DLX.name, retry}
     queues = {*steps, *map(topology.dead_letter_queue, steps), retry}
-    whole = complete_definitions(topology.ECO2)
+    whole = convert_topology(topology.ECO2)
     policies = [policy for policy in whole.policies if policy.name in (*steps, retry)]
     # Dead letters expire into archives, which are not shown.
     policies += [

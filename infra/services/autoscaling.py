@@ -19,7 +19,7 @@ from ..library.kubernetes.autoscaling import (
 from ..library.rabbitmq.cluster import MANAGEMENT_PORT
 from ..library.rabbitmq.users import User
 from . import scan
-from .topology import UserArgs
+from .broker import build_user_args
 
 COUNTER = "scan-worker-scaler"
 """The RabbitMQ user with which KEDA reads queue lengths. It cannot consume from or modify the queues."""
@@ -48,7 +48,7 @@ class Autoscaling(pulumi.ComponentResource):
             service = topology.Service(name=COUNTER, namespace=args.namespace)
             counter = User(
                 COUNTER,
-                UserArgs(service=service, cluster=args.cluster, tags=COUNTER_TAGS),
+                build_user_args(service, args.cluster, COUNTER_TAGS),
                 pulumi.ResourceOptions(parent=self),
             )
             by_queue_length(

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 import pulumi
 
-from ..application import SERVICES, model_timeout
+from ..application import model_timeout
 from ..application import topology as app_topology
 from ..config.settings import Settings
 from ..library.kubernetes import priority
@@ -14,11 +14,11 @@ from ..library.kubernetes.cluster import Cluster
 from ..library.kubernetes.flows import Flow
 from ..library.rabbitmq.cluster import PLUGINS
 from ..library.rabbitmq.component import RabbitMQ
-from ..library.rabbitmq.topology import Topology
+from ..library.rabbitmq.definitions import Binding, Definitions, Exchange, Policy, Queue, Rights
+from ..library.rabbitmq.topology import Topology, TopologyArgs
 from ..library.rabbitmq.trust import BrokerTrust, BrokerTrustArgs
-from ..library.rabbitmq.users import User
+from ..library.rabbitmq.users import User, UserArgs
 from . import namespaces
-from .topology import TopologyArgs, UserArgs
 
 CLUSTER = "eco2-rabbitmq"
 """The RabbitmqCluster's name, by which the operator labels its pods."""
@@ -64,7 +64,7 @@ def declare_broker(config: Settings, *needed: pulumi.Resource) -> RabbitMQ:
         tls_ca=settings.tls_ca,
         delay_start_seconds=settings.delay_start_seconds,
         termination_grace_seconds=settings.termination_grace_seconds,
-        allowed_namespaces=sorted({service.namespace for service in SERVICES}),
+        allowed_namespaces=sorted({service.namespace for service in app_topology.SERVICES}),
         install_operators=settings.own_operators,
         create_namespaces=False,
         opts=pulumi.ResourceOptions(depends_on=list(needed), transformations=[_with_former_urn]),
@@ -91,26 +91,57 @@ def declare_messaging(config: Settings, broker: RabbitMQ, flows: Sequence[Flow],
     """Declares the vhost, its queues, a user for each service, and the clients' network access."""
     # In the namespace of an existing broker, the objects' short names could already be in use.
     home = namespaces.SCAN if config.rabbitmq.existing else broker.namespace
+    fitted = model_timeout.fit_queues(app_topology.ECO2, app_topology.SCAN_TASKS, config.model.timeout_seconds)
     topology = Topology(
         "topology",
         TopologyArgs(
             namespace=home,
             cluster=broker.reference,
-            definitions=model_timeout.fit_queues(
-                app_topology.ECO2, app_topology.SCAN_TASKS, config.model.timeout_seconds
-            ),
+            definitions=convert_topology(fitted),
+            qualified_names=False,
             protect=config.storage.protect_data,
             helpers=_find_exclusive_retry_queues(),
         ),
         after(broker, network),
     )
     users = {
-        service.name: User(service.name, UserArgs(service=service, cluster=broker.reference), after(topology.vhost))
-        for service in SERVICES
+        service.name: User(service.name, build_user_args(service, broker.reference), after(topology.vhost))
+        for service in app_topology.SERVICES
     }
     certificates = BrokerTrustArgs(namespaces=namespaces.APP, certificates=broker.ca_certificate)
     trust = BrokerTrust("broker-trust", certificates, after(network))
     return Messaging(users=users, ready=[topology, *users.values(), trust, *broker.admit("eco2", home, flows)])
+
+
+def convert_topology(given: app_topology.Definitions) -> Definitions:
+    """Converts the application's topology to the library's classes. The policies hold the queues' limits."""
+    return Definitions(
+        vhost=given.vhost,
+        exchanges=[Exchange(name=exchange.name, type=exchange.type) for exchange in given.exchanges],
+        queues=[Queue(name=queue.name) for queue in given.queues],
+        bindings=[
+            Binding(exchange=binding.exchange, queue=binding.queue, routing_key=binding.routing_key)
+            for binding in given.bindings
+        ],
+        policies=[
+            Policy(name=policy.name, pattern=policy.pattern, apply_to=policy.apply_to, definition=policy.definition)
+            for policy in given.policies
+        ],
+    )
+
+
+def build_user_args(
+    service: app_topology.Service, cluster: Mapping[str, pulumi.Input[str]], tags: Sequence[str] = ()
+) -> UserArgs:
+    """Returns the arguments of a service's RabbitMQ user, which has the service's name."""
+    rights = Rights(
+        name=service.name,
+        namespace=service.namespace,
+        configure=service.configure,
+        write=service.write,
+        read=service.read,
+    )
+    return UserArgs(service=rights, cluster=cluster, tags=tags, vhost=app_topology.VHOST, qualified_names=False)
 
 
 def _find_exclusive_retry_queues() -> dict[str, str]:

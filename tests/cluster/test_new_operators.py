@@ -16,11 +16,11 @@ pytestmark = pytest.mark.long
 PROGRAM = """
 import eco2
 import pulumi
-from eco2.app.topology import Service
+from eco2.infra.library.rabbitmq.definitions import Rights
 from eco2.infra.library.rabbitmq.users import User, UserArgs
 
 broker = eco2.RabbitMQ("mq", cluster=eco2.cluster_from_config(), replicas=1)
-args = UserArgs(service=Service(name="shop", namespace="mq"), cluster=broker.reference, vhost="/", tags=["management"])
+args = UserArgs(service=Rights(name="shop", namespace="mq"), cluster=broker.reference, vhost="/", tags=["management"])
 User("shop", args, pulumi.ResourceOptions(depends_on=[broker]))
 orders = eco2.Vhost("orders", broker=broker, queues=[eco2.Queue(name="invoices", retry_after="5s")])
 orders.client("invoicer", namespace="mq", pods={"app": "invoicer"}, consumes=["invoices"])

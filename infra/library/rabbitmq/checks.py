@@ -5,9 +5,8 @@ from collections.abc import Collection, Mapping
 from ..engine.checks import one_of
 from ..engine.errors import SettingsError
 from ..engine.inputs import when_known
-from . import protocols
 from .definitions import Binding, Definitions, Exchange, Policy, Queue
-from .model import POLICY_TARGETS, QUEUE_TARGETS, find_policy
+from .model import POLICY_TARGETS, QUEUE_TARGETS
 
 RESERVED = "amq."
 BUILT_IN_EXCHANGES = frozenset(
@@ -83,20 +82,6 @@ def find_missing_end(binding: Binding, exchanges: Collection[str], queues: Colle
     if binding.to_exchange:
         return "" if binding.to_exchange in exchanges else f"the exchange {binding.to_exchange!r}"
     return "" if binding.queue in queues else f"the queue {binding.queue!r}"
-
-
-def check_limits_have_policies(definitions: protocols.Definitions) -> None:
-    """A queue of ``app.topology`` has limits, but only that module's ``Definitions`` turn them into policies."""
-    if not isinstance(definitions, Definitions):
-        return
-    given: Collection[protocols.Queue] = definitions.queues
-    limited = [queue.name for queue in given if hasattr(queue, "dead_letters")]
-    policies = [protocols.complete(Policy, policy) for policy in definitions.policies]
-    if ignored := [name for name in limited if not find_policy(policies, Queue(name=name))]:
-        raise SettingsError(
-            f"No policy sets the limits of {', '.join(ignored)}. Put the queues of app.topology into its own "
-            "Definitions, or use eco2.Vhost with eco2.Queue."
-        )
 
 
 def _check_name(kind: str, name: str) -> None:

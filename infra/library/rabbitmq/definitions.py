@@ -1,7 +1,4 @@
-"""Plain data classes for the contents of a vhost and the permissions of a user.
-
-``Topology`` and ``User`` also accept other objects with the same fields (see ``_protocols``).
-"""
+"""Plain data classes for the contents of a vhost and the permissions of a user."""
 
 import re
 from collections.abc import Iterable, Mapping, Sequence

@@ -18,13 +18,12 @@ from ..kubernetes.names import is_object_name, to_label_value, unique_name
 from ..kubernetes.providers import provider_of
 from ..protection.lifting import unprotect_with
 from ..protection.subjects import QUEUE, Subject, list_broker_subjects
-from . import definitions as own
-from .checks import check_definitions, check_limits_have_policies
+from .checks import check_definitions
+from .definitions import Binding, Definitions, Exchange, Policy, Queue
 from .identity import ACCEPTED_FINDINGS, EXISTING_EXCHANGES
 from .model import list_policy_targets
 from .neighbours import Location
 from .objects import RabbitmqObject
-from .protocols import Binding, Definitions, Exchange, Policy, Queue, complete, complete_definitions
 from .routes import Routes
 from .routing_check import Contribution, current_routing_check, parse_accepted
 
@@ -76,8 +75,7 @@ class Topology(pulumi.ComponentResource):
     """The resource that the vhost's users must wait for."""
 
     def __init__(self, name: str, args: TopologyArgs, opts: pulumi.ResourceOptions | None = None) -> None:
-        check_limits_have_policies(args.definitions)
-        [definitions] = validated(check_definitions, complete_definitions(args.definitions))
+        [definitions] = validated(check_definitions, args.definitions)
         location = {"vhost": definitions.vhost, "namespace": args.namespace, "qualified_names": args.qualified_names}
         self._contribution = self._describe_contribution(name, args, definitions, provider_of(opts))
         # Pulumi registers no child before its parent.
@@ -94,7 +92,7 @@ class Topology(pulumi.ComponentResource):
         self.register_outputs({"vhost": definitions.vhost})
 
     def _describe_contribution(
-        self, name: str, args: TopologyArgs, definitions: own.Definitions, provider: pulumi.ProviderResource | None
+        self, name: str, args: TopologyArgs, definitions: Definitions, provider: pulumi.ProviderResource | None
     ) -> Contribution:
         namespace = args.cluster.get("namespace", args.namespace)
         owns_vhost = isinstance(definitions.vhost, str) and definitions.vhost != "/"
@@ -113,14 +111,15 @@ class Topology(pulumi.ComponentResource):
         self.vhost = self._declare_object("Vhost", (), name, {"name": name, "defaultQueueType": "quorum"}, ())
         return [self.vhost]
 
-    def _declare_contents(self, definitions: own.Definitions) -> None:
+    def _declare_contents(self, definitions: Definitions) -> None:
         exchanges = {
-            exchange.name: self._declare_in_vhost("Exchange", exchange.name, exchange_spec(exchange))
+            exchange.name: self._declare_in_vhost("Exchange", exchange.name, _build_declaration(exchange))
             for exchange in definitions.exchanges
             if not exchange.existing
         }
         queues = {
-            queue.name: self._declare_in_vhost("Queue", queue.name, queue_spec(queue)) for queue in definitions.queues
+            queue.name: self._declare_in_vhost("Queue", queue.name, _build_declaration(queue))
+            for queue in definitions.queues
         }
         routes = Routes(definitions, exchanges, queues)
         for binding in definitions.bindings:
@@ -133,7 +132,7 @@ class Topology(pulumi.ComponentResource):
 
     def _declare_policies(
         self,
-        definitions: own.Definitions,
+        definitions: Definitions,
         exchanges: Mapping[str, RabbitmqObject],
         queues: Mapping[str, RabbitmqObject],
         routes: Routes,
@@ -144,7 +143,7 @@ class Topology(pulumi.ComponentResource):
         """
         after = {policy.name: [*self._vhosts, *routes.list_needed_by(policy)] for policy in definitions.policies}
         for policy, target in list_policy_targets(definitions):
-            declared = queues if isinstance(target, own.Queue) else exchanges
+            declared = queues if isinstance(target, Queue) else exchanges
             if target.name in declared:
                 after[policy.name].append(declared[target.name])
         for policy in definitions.policies:
@@ -243,7 +242,7 @@ def _check_update(old: Inputs, new: Inputs) -> None:
             change.require_unchanged(label, path, f"RabbitMQ cannot redeclare {subject}", remedy)
 
 
-def _identify_binding(binding: own.Binding) -> tuple[str, ...]:
+def _identify_binding(binding: Binding) -> tuple[str, ...]:
     """Returns the parts of a binding's object name. They include every field, because a binding cannot be updated."""
     parts = (binding.exchange, binding.queue, binding.routing_key)
     if binding.to_exchange or binding.arguments:
@@ -258,7 +257,6 @@ def object_name(name: str) -> str:
 
 def binding_name(binding: Binding) -> str:
     """Returns a binding's object name. It includes the routing key, unless that is empty or the queue's name."""
-    binding = complete(own.Binding, binding)
     if binding.to_exchange or binding.arguments:
         return unique_name(*_identify_binding(binding))
     name = f"{object_name(binding.exchange)}--{object_name(binding.queue)}"
@@ -270,15 +268,7 @@ def policy_name(policy: Policy) -> str:
     return object_name(policy.name)
 
 
-def exchange_spec(exchange: Exchange) -> dict[str, Any]:
-    return _build_declaration(complete(own.Exchange, exchange))
-
-
-def queue_spec(queue: Queue) -> dict[str, Any]:
-    return _build_declaration(complete(own.Queue, queue))
-
-
-def _build_declaration(item: own.Exchange | own.Queue) -> dict[str, Any]:
+def _build_declaration(item: Exchange | Queue) -> dict[str, Any]:
     options = _omit_empty(durable=item.durable, autoDelete=item.auto_delete, arguments=item.arguments)
     return {"name": item.name, "type": str(item.type), **options}
 
@@ -289,12 +279,11 @@ def policy_spec(policy: Policy) -> dict[str, Any]:
         "pattern": policy.pattern,
         "applyTo": str(policy.apply_to),
         "definition": dict(policy.definition),
-        **_omit_empty(priority=complete(own.Policy, policy).priority),
+        **_omit_empty(priority=policy.priority),
     }
 
 
 def binding_spec(binding: Binding) -> dict[str, Any]:
-    binding = complete(own.Binding, binding)
     return {
         "source": binding.exchange,
         "destination": binding.queue or binding.to_exchange,

@@ -14,9 +14,9 @@ from ..kubernetes.credentials import FINGERPRINT, fingerprint, secret
 from ..kubernetes.labels import input_labels
 from ..kubernetes.names import is_object_name, to_label_value
 from ..kubernetes.passwords import persistent_password
+from .definitions import Rights
 from .objects import RabbitmqObject
 from .operators import needs_passwords, topology_version_of
-from .protocols import Rights
 
 COMPONENT = "user"
 

@@ -9,7 +9,6 @@ import pulumi
 import pytest
 from eco2 import Binding, Cluster, Exchange, Policy, Queue, RabbitMQ, Vhost
 
-from app import topology as app_topology
 from infra.library.engine.errors import SettingsError
 from infra.library.rabbitmq.definitions import Definitions
 from infra.library.rabbitmq.model import draw_topology
@@ -206,11 +205,6 @@ def test_mistake_is_refused_with_its_cause(program, message: str) -> None:
 def test_ignored_limit_gets_a_warning(program, message: str, warnings: list[str]) -> None:
     record(program)
     assert [message in warning for warning in warnings] == [True]
-
-
-def test_topology_refuses_a_queue_whose_limits_it_would_drop() -> None:
-    with pytest.raises(SettingsError, match="No policy sets the limits of a"):
-        record(lambda: plain_topology(app_topology.Queue(name="a")))
 
 
 def test_pattern_that_takes_too_long_gets_a_warning(warnings: list[str]) -> None:
