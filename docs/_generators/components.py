@@ -32,6 +32,8 @@ LOWER_LEVEL = {
 }
 _RETURNED_BY_METHODS = ("Egress", "Publisher", "VhostClient")
 """Users do not call these classes, so their fields are listed as attributes."""
+_INTERNAL = "Internal:"
+"""Begins the docstring of a method or attribute that only other modules of ``infra`` use. The reference omits it."""
 
 _GENERATED = "<!-- Generated from the docstrings by docs/_generators/components.py. Do not edit. -->"
 _INTRODUCTION = """\
@@ -108,11 +110,13 @@ def _reference_entry(name: str, item: Any) -> Iterator[str]:
     if not inspect.isclass(item):
         return
     if not (is_called and dataclasses.is_dataclass(item)):
-        rows = ((f"`{key}`", kind, text) for key, (kind, text) in _documented_fields(item).items() if text)
+        fields = _documented_fields(item).items()
+        rows = ((f"`{key}`", kind, text) for key, (kind, text) in fields if text and not text.startswith(_INTERNAL))
         yield _format_table(("Attribute", "Type", "Description"), rows)
     for method in dict.fromkeys(key for base in _infra_base_classes(item) for key in vars(base) if key[0] != "_"):
-        if inspect.isroutine(getattr(item, method)):
-            yield from _reference_entry(f"{name}.{method}", getattr(item, method))
+        member = getattr(item, method)
+        if inspect.isroutine(member) and not (member.__doc__ or "").startswith(_INTERNAL):
+            yield from _reference_entry(f"{name}.{method}", member)
 
 
 def _paragraphs(name: str, item: Any) -> list[str]:

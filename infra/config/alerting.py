@@ -49,5 +49,5 @@ class AlertingSettings(Group):
 
 
 class _ReceiversFromSettings(AlertReceivers):
-    def _display_name(self, argument: str) -> str:
+    def display_name(self, argument: str) -> str:
         return AlertingSettings.keys()[argument][1].name

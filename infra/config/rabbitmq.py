@@ -52,14 +52,14 @@ class RabbitmqSettings(Component, BrokerSettings):
     def shares_operators(self) -> bool:
         return self.own_operators and self.operators == _SHARED
 
-    def _check_tls(self) -> None:
+    def check_tls(self) -> None:
         """Validates the TLS settings. The owner of an existing broker manages its certificate."""
         if not self.existing:
-            super()._check_tls()
+            super().check_tls()
         elif self.tls_secret:
             raise SettingsError("rabbitmqTlsSecret cannot be used with rabbitmqExisting: set only rabbitmqTlsCa.")
         elif self.tls_ca:
             check_certificates("rabbitmqTlsCa", self.tls_ca)
 
-    def _display_name(self, field: str) -> str:
+    def display_name(self, field: str) -> str:
         return "rabbitmqResources.memoryLimit" if field == "memory_limit" else self.keys()[field][1].name

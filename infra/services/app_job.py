@@ -16,14 +16,14 @@ from .app_service import AppPodArgs
 
 @dataclass(frozen=True, kw_only=True)
 class AppJobArgs(AppPodArgs, JobArgs):
-    def _object_name(self, name: str) -> str:
+    def object_name(self, name: str) -> str:
         return job_name(name, self.images.app)
 
 
 class AppJob(Job):
     """Ready when the Job has succeeded. A new image replaces it with a Job of another name."""
 
-    _TYPE = "eco2:app_job:AppJob"
+    TYPE = "eco2:app_job:AppJob"
 
     def __init__(self, name: str, args: AppJobArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__(name, args, opts)

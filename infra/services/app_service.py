@@ -52,7 +52,7 @@ class AppServiceArgs(AppPodArgs, WorkloadArgs):
 class AppService(Workload):
     """A ``Workload`` whose Deployment is annotated with how it uses RabbitMQ."""
 
-    _TYPE = "eco2:app_service:AppService"
+    TYPE = "eco2:app_service:AppService"
 
     def __init__(self, name: str, args: AppServiceArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__(name, replace(args, annotations={**messages_of(name, args.service), **args.annotations}), opts)

@@ -38,17 +38,17 @@ class NamespacesArgs(namespaces.NamespacesArgs):
     has_readiness_gates: bool = False
     """The AWS Load Balancer Controller keeps a new gateway pod unready until the load balancer sends it clients."""
 
-    def _extra_labels(self, namespace: pulumi.Input[str]) -> dict[str, str]:
+    def extra_labels(self, namespace: pulumi.Input[str]) -> dict[str, str]:
         is_gated = self.has_readiness_gates and namespace == SCAN
         return dict.fromkeys(readiness_gates.READINESS_GATE_LABELS, "enabled") if is_gated else {}
 
-    def _has_sidecars(self, namespace: pulumi.Input[str]) -> bool:
+    def has_sidecars(self, namespace: pulumi.Input[str]) -> bool:
         return self.in_mesh and namespace in APP
 
-    def _extra_options(self, namespace: pulumi.Input[str]) -> pulumi.ResourceOptions | None:
+    def extra_options(self, namespace: pulumi.Input[str]) -> pulumi.ResourceOptions | None:
         return unprotect_with([Subject("kafka", "kafka")]) if namespace == EVENTS else None
 
-    def _name_for_new_namespace(self, namespace: pulumi.Input[str]) -> str | None:
+    def name_for_new_namespace(self, namespace: pulumi.Input[str]) -> str | None:
         return RULES if namespace == MONITORING and not self.own_prometheus else None
 
 
@@ -58,4 +58,4 @@ class Namespaces(namespaces.Namespaces):
 
     def __init__(self, name: str, args: NamespacesArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__(name, args, opts)
-        self.monitoring = MONITORING if args.own_prometheus else self._made[MONITORING].metadata.name
+        self.monitoring = MONITORING if args.own_prometheus else self.by_name[MONITORING].metadata.name

@@ -17,10 +17,10 @@ class NetworkArgs(network.NetworkArgs):
     monitoring: pulumi.Input[str] = namespaces.MONITORING
     """The actual name of the namespace that the table of flows calls ``monitoring``."""
 
-    def _name_in_cluster(self, namespace: pulumi.Input[str]) -> pulumi.Input[str]:
+    def name_in_cluster(self, namespace: pulumi.Input[str]) -> pulumi.Input[str]:
         return self.monitoring if namespace == namespaces.MONITORING else namespace
 
-    def _build_network_policy(self, pods: Pods) -> tuple[str, NetworkPolicySpecArgs]:
+    def build_network_policy(self, pods: Pods) -> tuple[str, NetworkPolicySpecArgs]:
         return pods.name, network.policy_spec(pods, self.flows)
 
 

@@ -199,7 +199,7 @@ class CeleryApp(pulumi.ComponentResource):
             dead_letter_policy=dead_letter_policy or {},
         )
         checks.check_image_version(resource_name, image)
-        servers = [*([] if broker._is_on_any_cluster else [broker]), *plan.stores]
+        servers = [*([] if broker.is_on_any_cluster else [broker]), *plan.stores]
         opts = on_cluster_of(servers, resource_name, opts)
         super().__init__(
             _TYPE,
@@ -414,7 +414,7 @@ class CeleryApp(pulumi.ComponentResource):
         name = self._plan.migration_name
         secrets, needed = self._declare_credentials(publisher_permissions(name, self.namespace))
         # Without a PostgreSQL component, a new vhost shows that the stack was destroyed.
-        databases = [database for store in self._plan.stores for database in store._databases]
+        databases = [database for store in self._plan.stores for database in store.databases]
         skipped = find_rolled_back_image(databases or [self._topology.vhost])
         return Job(
             name, pods.build_migration_args(self._plan, migration, secrets, skipped), self._child_options(*needed)

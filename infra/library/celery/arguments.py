@@ -106,7 +106,8 @@ class Container:
         checks.check_environment(f"{class_name}'s env", self.env)
         check_type(f"{class_name}'s pod", self.pod, Pod, None)
 
-    def _build_resource_requirements(self, cores: pulumi.Input[int]) -> Resources:
+    def build_resource_requirements(self, cores: pulumi.Input[int]) -> Resources:
+        """Internal: returns the requests and limits. The CPU limit is at least ``cores``."""
         limit = derive(lambda least, cpu: str(max(least, math.ceil(amount(cpu)))), cores, self.cpu)
         return Resources(cpu_request=self.cpu, cpu_limit=limit, memory_request=self.memory, memory_limit=self.memory)
 
@@ -171,7 +172,7 @@ class Worker(_Process):
 
     @property
     def resources(self) -> Resources:
-        return self._build_resource_requirements(self.concurrency if self.pool == "prefork" else 1)
+        return self.build_resource_requirements(self.concurrency if self.pool == "prefork" else 1)
 
 
 @accepts_inputs
@@ -195,7 +196,7 @@ class Beat(_Process):
 
     @property
     def resources(self) -> Resources:
-        return self._build_resource_requirements(1)
+        return self.build_resource_requirements(1)
 
 
 @accepts_inputs
@@ -222,7 +223,7 @@ class Migration(Container):
 
     @property
     def resources(self) -> Resources:
-        return self._build_resource_requirements(2)
+        return self.build_resource_requirements(2)
 
 
 @accepts_inputs

@@ -47,10 +47,10 @@ class AppNetwork:
         args = NetworkArgs(flows=flows, names=closed, home=plan.namespace, dns=plan.cluster.dns)
         self._network = Network(plan.name, args, opts)
         if not closed:
-            self._network._isolate_pods(filter(None, [*self._processes, self._redis, self._sentinels]))
+            self._network.isolate_pods(filter(None, [*self._processes, self._redis, self._sentinels]))
         self.policies = [self._network, *self._allow_at_broker(plan.name, flows)]
         for store in plan.stores:
-            self.policies += store._allow_app_connections(plan.name, plan.namespace, flows, opts)
+            self.policies += store.allow_app_connections(plan.name, plan.namespace, flows, opts)
 
     def allow_publisher(self, name: str, client: Pods | Namespace) -> list[pulumi.Resource]:
         """Allows a publisher to connect to the broker and the result store.
@@ -69,7 +69,7 @@ class AppNetwork:
         return broker_policies
 
     def _allow_at_broker(self, name: str, flows: list[Flow]) -> list[pulumi.Resource]:
-        return self._plan.broker._allow_clients(name, self._plan.namespace, flows, self._opts, f"{name}.broker")
+        return self._plan.broker.allow_clients(name, self._plan.namespace, flows, self._opts, f"{name}.broker")
 
     def _list_network_flows(self) -> Iterator[Flow]:
         plan = self._plan
@@ -77,7 +77,7 @@ class AppNetwork:
         for pods in self._processes:
             yield from self._list_client_flows(pods)
             yield from (Flow(pods, egress.server, egress.ports) for egress in plan.egress)
-            yield from (flow for store in plan.stores for flow in store._list_flows_from_client(pods))
+            yield from (flow for store in plan.stores for flow in store.list_flows_from_client(pods))
         yield from self._list_server_flows()
         if any(isinstance(worker.replicas, Scale) for worker in plan.workers.values()):
             yield Flow(Namespace(cluster.keda_namespace), plan.broker.pods, (MANAGEMENT_PORT,))

@@ -180,7 +180,7 @@ class AppPlan:
 
     @property
     def store_variables(self) -> dict[str, Variable]:
-        return {name: used._as_env_variable() if isinstance(used, Store) else used for name, used in self.uses.items()}
+        return {name: used.as_env_variable() if isinstance(used, Store) else used for name, used in self.uses.items()}
 
     @property
     def stores(self) -> list[Store]:

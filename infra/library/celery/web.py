@@ -153,7 +153,7 @@ class Web(Server):
 
     @property
     def resources(self) -> Resources:
-        return self._build_resource_requirements(2)
+        return self.build_resource_requirements(2)
 
 
 @accepts_inputs
@@ -183,7 +183,7 @@ class Flower(Server):
 
     @property
     def resources(self) -> Resources:
-        return self._build_resource_requirements(1)
+        return self.build_resource_requirements(1)
 
 
 def _is_name(value: object) -> bool:

@@ -24,7 +24,7 @@ def choose_object_name(type_: str, name: str, opts: pulumi.ResourceOptions | Non
     if len(candidates) == 1 or not has_engine():
         return candidates[0]
     try:
-        urns = _list_deployed_urns()
+        urns = list_deployed_urns()
     except grpc.RpcError as error:
         raise SettingsError(
             f"Cannot read the stack's state to see whether the objects of {name} have the name "
@@ -57,7 +57,7 @@ def _find_deployed_name(urns: list[str], type_: str, parent: str, candidates: li
     return candidates[min(children)[1]] if children else None
 
 
-def _list_deployed_urns() -> list[str]:
+def list_deployed_urns() -> list[str]:
     program = current_program()
     if program.deployed_urns is None:
         with ThreadPoolExecutor(1) as thread:

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 Object = dict[str, Any]
 
 ALL_NAMESPACES = "*"
-_PAUSES = (0, 0.5, 2)
+PAUSES = (0, 0.5, 2)
 """The seconds before each attempt of a request."""
 
 
@@ -91,7 +91,7 @@ class ApiServer:
         """Returns None if the path does not exist. Logs in again when the credentials have expired."""
         expired = None
         problem = ""
-        for pause in _PAUSES:
+        for pause in PAUSES:
             time.sleep(pause)
             session = self._log_in(expired)
             try:

@@ -39,7 +39,7 @@ class Scaled:
     least: int
     most: int
 
-    def _build_metadata(self, annotations: Mapping[str, str] | None = None) -> ObjectMetaArgs:
+    def build_metadata(self, annotations: Mapping[str, str] | None = None) -> ObjectMetaArgs:
         return metadata_of(self.name, self.namespace, self.application, self.name, annotations)
 
 
@@ -47,7 +47,7 @@ def by_cpu(scaled: Scaled, percent: int, opts: pulumi.ResourceOptions) -> None:
     target = autoscaling.CrossVersionObjectReferenceArgs(api_version="apps/v1", kind="Deployment", name=scaled.name)
     autoscaling.HorizontalPodAutoscaler(
         scaled.name,
-        metadata=scaled._build_metadata({MAY_BE_REPLACED: "false"}),
+        metadata=scaled.build_metadata({MAY_BE_REPLACED: "false"}),
         spec=autoscaling.HorizontalPodAutoscalerSpecArgs(
             scale_target_ref=target,
             min_replicas=scaled.least,
@@ -78,7 +78,7 @@ def _declare_keda_object(
         f"{scaled.name}-{kind.lower()}",
         api_version=KEDA_API_VERSION,
         kind=kind,
-        metadata=scaled._build_metadata(annotations),
+        metadata=scaled.build_metadata(annotations),
         spec=spec,
         opts=pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(custom_timeouts=TIMEOUTS)),
     )

@@ -39,20 +39,20 @@ class JobArgs(PodArgs):
     skipped_image: pulumi.Input[str] = ""
     """With this image, the Job succeeds without running its command or the image's entrypoint."""
 
-    def _object_name(self, name: str) -> str:
+    def object_name(self, name: str) -> str:
         return name
 
 
 class Job(pulumi.ComponentResource):
     """A Job that is ready when it has succeeded. Any change to its pod replaces the Job, which then runs again."""
 
-    _TYPE = "eco2:job:Job"
+    TYPE = "eco2:job:Job"
 
     def __init__(self, name: str, args: JobArgs, opts: pulumi.ResourceOptions | None = None) -> None:
-        super().__init__(self._TYPE, name, None, opts)
+        super().__init__(self.TYPE, name, None, opts)
         batch.Job(
             name,
-            metadata=metadata_of(args._object_name(name), args.namespace, args.application, name, REPLACED_IF_FAILED),
+            metadata=metadata_of(args.object_name(name), args.namespace, args.application, name, REPLACED_IF_FAILED),
             spec=job_spec(name, args),
             opts=pulumi.ResourceOptions(
                 parent=self,

@@ -47,7 +47,7 @@ class LiveCluster:
 
     @classmethod
     def from_default_provider(cls) -> "LiveCluster":
-        return cls._from_settings(lambda key: pulumi.runtime.get_config(f"kubernetes:{key}"))
+        return cls.from_settings(lambda key: pulumi.runtime.get_config(f"kubernetes:{key}"))
 
     @classmethod
     async def from_provider(cls, provider: pulumi.ProviderResource | None) -> "LiveCluster | None":
@@ -63,10 +63,10 @@ class LiveCluster:
         # The SDK's provider class does not expose its settings, but the engine has them.
         found = await pulumi.runtime.invoke_async("pulumi:pulumi:getResource", {"urn": provider.urn})
         setting = dict(found["state"]).get
-        return None if contains_unknowns(list(map(setting, _CLUSTER_SETTINGS))) else cls._from_settings(setting)
+        return None if contains_unknowns(list(map(setting, _CLUSTER_SETTINGS))) else cls.from_settings(setting)
 
     @classmethod
-    def _from_settings(cls, setting: Callable[[str], Any]) -> "LiveCluster":
+    def from_settings(cls, setting: Callable[[str], Any]) -> "LiveCluster":
         kubeconfig = setting("kubeconfig") or ""
         upserts = setting("upsertExistingObjects")
         may_differ = not kubeconfig and not setting("renderYamlToDirectory") and _is_inline_program()

@@ -121,7 +121,7 @@ def digest(body: bytes) -> str:
 def read(location: str, root: Path = PROJECT_ROOT) -> bytes:
     """Returns the manifest's bytes. Raises ``ManifestError`` if it is unreadable or larger than ``MAX_BYTES``."""
     try:
-        body = _download_manifest(location) if is_url(location) else (root / location).read_bytes()
+        body = download_manifest(location) if is_url(location) else (root / location).read_bytes()
     except (OSError, urllib.error.URLError) as error:
         raise ManifestError(f"Cannot read the manifest {location}: {error}") from error
     if len(body) > MAX_BYTES:
@@ -129,6 +129,6 @@ def read(location: str, root: Path = PROJECT_ROOT) -> bytes:
     return body
 
 
-def _download_manifest(url: str) -> bytes:
+def download_manifest(url: str) -> bytes:
     with urllib.request.urlopen(url, timeout=DOWNLOAD_TIMEOUT_SECONDS) as response:
         return bytes(response.read(MAX_BYTES + 1))

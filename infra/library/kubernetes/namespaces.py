@@ -33,16 +33,16 @@ class NamespacesArgs:
     labels: Mapping[str, pulumi.Input[str]] = field(default_factory=dict, hash=False)
     """Additional labels for each namespace."""
 
-    def _has_sidecars(self, namespace: pulumi.Input[str]) -> bool:
+    def has_sidecars(self, namespace: pulumi.Input[str]) -> bool:
         return self.in_mesh
 
-    def _extra_labels(self, namespace: pulumi.Input[str]) -> dict[str, str]:
+    def extra_labels(self, namespace: pulumi.Input[str]) -> dict[str, str]:
         return {}
 
-    def _extra_options(self, namespace: pulumi.Input[str]) -> pulumi.ResourceOptions | None:
+    def extra_options(self, namespace: pulumi.Input[str]) -> pulumi.ResourceOptions | None:
         return None
 
-    def _name_for_new_namespace(self, namespace: pulumi.Input[str]) -> str | None:
+    def name_for_new_namespace(self, namespace: pulumi.Input[str]) -> str | None:
         """Returns an alternative name to use when the namespace is first created. An existing one keeps its name."""
         return None
 
@@ -55,7 +55,7 @@ class Namespaces(pulumi.ComponentResource):
 
     def __init__(self, name: str, args: NamespacesArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("eco2:namespaces:Namespaces", name, None, with_live_checks(opts).merge(allow_unprotecting()))
-        self._made = {namespace: self._declare_namespace(name, namespace, args) for namespace in args.names}
+        self.by_name = {namespace: self._declare_namespace(name, namespace, args) for namespace in args.names}
         if args.priority_class:
             usual = args.priority_class
             fallback = usual if isinstance(usual, str) and not args.home else f"{priority.ECO2}-{name}"
@@ -64,12 +64,12 @@ class Namespaces(pulumi.ComponentResource):
         self.register_outputs({"names": list(args.names)})
 
     def _declare_namespace(self, name: str, namespace: pulumi.Input[str], args: NamespacesArgs) -> Namespace:
-        other = args._name_for_new_namespace(namespace)
+        other = args.name_for_new_namespace(namespace)
         metadata = ObjectMetaArgs(name=other or namespace, labels=namespace_labels(namespace, args))
         # Renaming a namespace would delete it with all of its contents.
         ignored = ["metadata.name"] if other else None
         opts = pulumi.ResourceOptions(parent=self, protect=args.protect or None, ignore_changes=ignored)
-        opts = pulumi.ResourceOptions.merge(opts, args._extra_options(namespace))
+        opts = pulumi.ResourceOptions.merge(opts, args.extra_options(namespace))
         if namespace in shared.NAMESPACES:
             metadata.annotations = shared.build_shared_annotations()
             opts = shared.retain_on_delete(opts)
@@ -97,6 +97,6 @@ class Namespaces(pulumi.ComponentResource):
 
 
 def namespace_labels(namespace: pulumi.Input[str], args: NamespacesArgs) -> dict[str, pulumi.Input[str]]:
-    injection = {"istio-injection": "enabled"} if args._has_sidecars(namespace) else {}
-    own = {**input_labels(namespace, "namespace"), **NAMESPACE_LABELS, **injection, **args._extra_labels(namespace)}
+    injection = {"istio-injection": "enabled"} if args.has_sidecars(namespace) else {}
+    own = {**input_labels(namespace, "namespace"), **NAMESPACE_LABELS, **injection, **args.extra_labels(namespace)}
     return {**args.labels, **own}

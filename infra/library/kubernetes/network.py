@@ -36,10 +36,10 @@ class NetworkArgs:
     home: pulumi.Input[str] = ""
     """The namespace of the parent component, if it has one. Only this namespace can be an Output."""
 
-    def _name_in_cluster(self, namespace: pulumi.Input[str]) -> pulumi.Input[str]:
+    def name_in_cluster(self, namespace: pulumi.Input[str]) -> pulumi.Input[str]:
         return namespace
 
-    def _build_network_policy(self, pods: Pods) -> tuple[str, NetworkPolicySpecArgs]:
+    def build_network_policy(self, pods: Pods) -> tuple[str, NetworkPolicySpecArgs]:
         """Returns the name and rules of the pods' policy.
 
         All stacks must agree on the policy of a shared operator, so it omits the stack's own servers if a rule for all
@@ -71,7 +71,7 @@ class Network(pulumi.ComponentResource):
         for pods in sorted(
             policed(args.flows, args.names), key=lambda peer: (args.names.index(peer.namespace), peer.name)
         ):
-            self.add(pods.namespace, *args._build_network_policy(pods))
+            self.add(pods.namespace, *args.build_network_policy(pods))
         self.register_outputs({})
 
     def add(self, namespace: pulumi.Input[str], name: str, spec: NetworkPolicySpecArgs) -> NetworkPolicy:
@@ -85,14 +85,14 @@ class Network(pulumi.ComponentResource):
             *self._name_policy(namespace, name, opts),
             metadata=ObjectMetaArgs(
                 name=name,
-                namespace=self._args._name_in_cluster(namespace),
+                namespace=self._args.name_in_cluster(namespace),
                 labels=input_labels(namespace, COMPONENT),
                 annotations=annotations or None,
             ),
             spec=spec,
         )
 
-    def _isolate_pods(self, selected: Iterable[Pods]) -> None:
+    def isolate_pods(self, selected: Iterable[Pods]) -> None:
         """Allows these pods only their flows and DNS, in a namespace that has no default-deny policy of ours."""
         for pods in selected:
             spec = policy_spec(pods, self._args.flows)

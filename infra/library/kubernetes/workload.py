@@ -80,7 +80,7 @@ class Probes:
     startup_seconds: int
     readiness: str
 
-    def _add_to_container(self, container: core.ContainerArgs, port: str, lives_on: str) -> None:
+    def add_to_container(self, container: core.ContainerArgs, port: str, lives_on: str) -> None:
         container.startup_probe = by_http(self.startup, port, every=1, failures=self.startup_seconds)
         container.liveness_probe = by_http("/livez", lives_on, every=10, failures=3)
         container.readiness_probe = by_http(self.readiness, lives_on, every=5, failures=2)
@@ -97,7 +97,7 @@ class PortProbes:
     readiness: pulumi.Input[core.ProbeArgs] | None = None
     """Replaces the readiness probe."""
 
-    def _add_to_container(self, container: core.ContainerArgs, port: str, lives_on: str) -> None:
+    def add_to_container(self, container: core.ContainerArgs, port: str, lives_on: str) -> None:
         container.startup_probe = self._build_probe(port, every=2, failures=self.startup_seconds // 2)
         container.liveness_probe = by_connection(lives_on, every=10, failures=6)
         container.readiness_probe = self.readiness or self.build_readiness_probe(lives_on)
@@ -199,10 +199,10 @@ class Workload(pulumi.ComponentResource):
     """
 
     service: core.Service | None
-    _TYPE = "eco2:workload:Workload"
+    TYPE = "eco2:workload:Workload"
 
     def __init__(self, name: str, args: WorkloadArgs, opts: pulumi.ResourceOptions | None = None) -> None:
-        super().__init__(self._TYPE, name, None, opts)
+        super().__init__(self.TYPE, name, None, opts)
         pods = selector(args.application, name)
         deployment = apps.Deployment(
             name,
@@ -306,7 +306,7 @@ def pod_spec(name: str, args: WorkloadArgs) -> core.PodSpecArgs:
 def container(name: str, args: WorkloadArgs) -> core.ContainerArgs:
     main_container = app_container(name, args)
     main_container.ports = [core.ContainerPortArgs(name=port.name, container_port=port.number) for port in ports(args)]
-    args.probes._add_to_container(main_container, args.port.name, (args.lives_on or args.port).name)
+    args.probes.add_to_container(main_container, args.port.name, (args.lives_on or args.port).name)
     if args.exposure is not None:
         settle = core.SleepActionArgs(seconds=args.exposure.settle_seconds)
         main_container.lifecycle = core.LifecycleArgs(pre_stop=core.LifecycleHandlerArgs(sleep=settle))

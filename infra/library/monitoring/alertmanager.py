@@ -84,7 +84,7 @@ class Alertmanager(pulumi.ComponentResource):
         files: dict[str, pulumi.Input[str]] = {
             "alertmanager.yaml": yaml.safe_dump(build_alertmanager_config(args.receivers))
         }
-        files.update(args.receivers._validate_urls())
+        files.update(args.receivers.validate_urls())
         needed = [
             secret(name, metadata, files, child),
             ServiceAccount(name, metadata=metadata, automount_service_account_token=False, opts=child),
@@ -161,5 +161,5 @@ def list_network_flows(namespace: str, receivers: AlertReceivers, replicas: int)
     yield Flow(pods_of(namespace, PROMETHEUS, PROMETHEUS), pods, (PORT,))
     if replicas > 1:
         yield Flow(pods, pods, (GOSSIP_PORT,), with_udp=True)
-    for peer, ports in receivers._list_egress_destinations():
+    for peer, ports in receivers.list_egress_destinations():
         yield Flow(pods, peer, ports)

@@ -44,16 +44,14 @@ class AlertReceivers:
         if not self._urls:
             raise SettingsError("AlertReceivers needs a webhook_url or a slack_url.")
         if not are_all_valid(is_port, self.ports):
-            raise SettingsError(f"{self._display_name('ports')} must be numbers from 1 to 65535 (got {self.ports!r}).")
+            raise SettingsError(f"{self.display_name('ports')} must be numbers from 1 to 65535 (got {self.ports!r}).")
         if self.cidrs and not are_all_valid(is_cidr, self.cidrs):
-            raise SettingsError(
-                f"{self._display_name('cidrs')} must be ranges such as 10.0.0.0/8 (got {self.cidrs!r})."
-            )
+            raise SettingsError(f"{self.display_name('cidrs')} must be ranges such as 10.0.0.0/8 (got {self.cidrs!r}).")
         if self.namespace:
-            check_name(self._display_name("namespace"), self.namespace)
+            check_name(self.display_name("namespace"), self.namespace)
 
-    def _display_name(self, argument: str) -> str:
-        """Returns the argument's name for error messages."""
+    def display_name(self, argument: str) -> str:
+        """Internal: returns the argument's name for error messages."""
         return f"AlertReceivers' {argument}"
 
     @property
@@ -61,8 +59,8 @@ class AlertReceivers:
         urls = {"webhook_url": self.webhook_url, "slack_url": self.slack_url}
         return {argument: url for argument, url in urls.items() if url is not None}
 
-    def _list_egress_destinations(self) -> Iterator[tuple[Namespace | Addresses, InputList[int]]]:
-        """Yields the allowed peers and ports. Slack is always public, even if the webhook receiver is not."""
+    def list_egress_destinations(self) -> Iterator[tuple[Namespace | Addresses, InputList[int]]]:
+        """Internal: yields the allowed peers and ports. Slack is always public, even if the webhook receiver is not."""
         ports: InputList[int] = reshape(tuple, self.ports)
         if self.namespace:
             yield Namespace(self.namespace), ports
@@ -73,7 +71,8 @@ class AlertReceivers:
         if public_ports or slack_ports:
             yield INTERNET, derive(lambda known: tuple(sorted({*known, *slack_ports})), public_ports)
 
-    def _validate_urls(self) -> dict[str, pulumi.Output[str]]:
+    def validate_urls(self) -> dict[str, pulumi.Output[str]]:
+        """Internal: returns the checked URLs as secrets, by the names of their arguments."""
         return {
             argument: pulumi.Output.secret(
                 derive(type(self)._validate_url, self, argument, pulumi.Output.from_input(url))
@@ -86,22 +85,22 @@ class AlertReceivers:
         # Manifests are rendered with markers in place of secrets.
         if pulumi.runtime.is_dry_run() and "ECO2_PASSWORD_MARKER" in os.environ:
             return url
-        label = self._display_name(argument)
+        label = self.display_name(argument)
         host, port = _host_and_port(label, url)
         if service := _SERVICE.fullmatch(host):
             if service["namespace"] != self.namespace:
                 raise SettingsError(
                     f"{label} names a Service that Alertmanager may not call. "
-                    f"Set {self._display_name('namespace')} to its "
-                    f"namespace, and {self._display_name('ports')} to the port of its pods."
+                    f"Set {self.display_name('namespace')} to its "
+                    f"namespace, and {self.display_name('ports')} to the port of its pods."
                 )
         elif not any(
             port in cast(Sequence[int], ports) and _may_contain_host(peer, host)
-            for peer, ports in self._list_egress_destinations()
+            for peer, ports in self.list_egress_destinations()
         ):
             raise SettingsError(
                 f"{label} names an address or a port ({port}) that Alertmanager may not call. List them in "
-                f"{self._display_name('cidrs')} and {self._display_name('ports')}. "
+                f"{self.display_name('cidrs')} and {self.display_name('ports')}. "
                 "Write a Service as NAME.NAMESPACE.svc."
             )
         return url

@@ -109,20 +109,20 @@ class Bucket:
         check_role("role_arn", self.role_arn)
         if (self.access_key_id == "") != (self.secret_access_key == ""):
             raise SettingsError("A bucket needs both access_key_id and secret_access_key, or neither of them.")
-        if self._has_keys and self.role_arn:
+        if self.has_keys and self.role_arn:
             raise SettingsError("A bucket takes either keys or role_arn, and it has both.")
-        if self.pod_identity and not self._may_use_pod_identity:
+        if self.pod_identity and not self.may_use_pod_identity:
             raise SettingsError("A bucket with pod_identity takes neither keys nor role_arn. Remove them.")
         if not are_all_valid(is_cidr, self.cidrs):
             raise SettingsError(f"cidrs must be a list of ranges such as 10.0.0.0/8 (got {self.cidrs!r}).")
 
     @property
-    def _has_keys(self) -> bool:
+    def has_keys(self) -> bool:
         return self.access_key_id != ""
 
     @property
-    def _may_use_pod_identity(self) -> bool:
-        return not (self._has_keys or self.role_arn)
+    def may_use_pod_identity(self) -> bool:
+        return not (self.has_keys or self.role_arn)
 
 
 @accepts_inputs

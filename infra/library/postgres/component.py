@@ -92,7 +92,7 @@ class PostgreSQL(Store):
     """The Secret with the owner's ``username`` and ``password``."""
     service_account: pulumi.Output[str]
     """The instances' ServiceAccount. It is known before they start, so that you can give it a cloud role."""
-    _url = "postgresql://{user}:{password}@{host}:{port}/{database}"
+    url_template = "postgresql://{user}:{password}@{host}:{port}/{database}"
 
     @accepts_inputs
     def __init__(
@@ -158,9 +158,9 @@ class PostgreSQL(Store):
             warn_about_missing_backups(cluster, name)
         self.host = derive("{}-rw.{}.svc".format, name, self.namespace)
         self.pods = flows.instance_pods(name, self.namespace)
-        self._fields = {"host": self.host, "port": str(self.port), "user": owner, "database": database}
-        self._servers = {self.pods: self.port}
-        self._has_policies = create_namespaces
+        self.template_fields = {"host": self.host, "port": str(self.port), "user": owner, "database": database}
+        self.server_ports = {self.pods: self.port}
+        self.has_policies = create_namespaces
         self._own_class = priority.priority_class_to_create(cluster, self.namespace) if create_namespaces else ""
         self._database = Database(
             name=name,
@@ -174,7 +174,7 @@ class PostgreSQL(Store):
             parameters=parameters or {},
             extensions=as_tuple("extensions", extensions),
             backups=backups,
-            source=restore or self._import_source(),
+            source=restore or self.import_source(),
         )
         super().__init__(_TYPE, resource_name, *with_fixed_location(opts, host=self.host))
         closed = [self._isolate_namespaces(clients, install_operator, operator_namespace)] if create_namespaces else []
@@ -192,7 +192,7 @@ class PostgreSQL(Store):
         self._export_outputs()
 
     def _export_outputs(self) -> None:
-        self.url = when_ready(self, self._as_env_variable().value())
+        self.url = when_ready(self, self.as_env_variable().value())
         self.service_name = when_ready(self, f"{self.name}-rw")
         self.secret_name = when_ready(self, self._database.secret_name)
         self.service_account = pulumi.Output.from_input(self.name)
@@ -205,12 +205,12 @@ class PostgreSQL(Store):
         install = partial(install_operator, cluster, self, needed)
         return install_once(self, flows.OPERATOR_NAMESPACE, cluster.operators.postgres_sha256, install)
 
-    def _import_source(self) -> ImportSource | None:
-        """Returns the server from which a subclass imports its data."""
+    def import_source(self) -> ImportSource | None:
+        """Internal: returns the server from which a subclass imports its data."""
         return None
 
-    def _declare_prerequisites(self, operator: Sequence[pulumi.Resource]) -> Sequence[pulumi.Resource]:
-        """Lets a subclass declare resources after the operator and before the first instance."""
+    def declare_prerequisites(self, operator: Sequence[pulumi.Resource]) -> Sequence[pulumi.Resource]:
+        """Internal: lets a subclass declare resources after the operator and before the first instance."""
         return ()
 
     def _isolate_namespaces(
@@ -251,7 +251,7 @@ class PostgreSQL(Store):
         contents: dict[str, Mapping[str, pulumi.Input[str]]] = {
             name: {KEY_ID: bucket.access_key_id, SECRET_KEY: bucket.secret_access_key}
             for name, bucket in database.buckets.items()
-            if bucket._has_keys
+            if bucket.has_keys
         }
         contents[database.secret_name] = {"username": database.owner, "password": self.password}
         # This label makes the operator reload the Secret when it changes.
@@ -273,7 +273,7 @@ class PostgreSQL(Store):
         catalog = self._declare_object("ImageCatalog", build_catalog_spec(database), checked)
         opts = pulumi.ResourceOptions(
             parent=self,
-            depends_on=[catalog, *secrets, *self._declare_prerequisites(operator)],
+            depends_on=[catalog, *secrets, *self.declare_prerequisites(operator)],
             protect=database.cluster.protect_data or None,
             custom_timeouts=_COPY_TIMEOUTS if database.source else _TIMEOUTS,
             hooks=create_before_update_hook("eco2-postgres", updates.check_cluster),
@@ -281,7 +281,7 @@ class PostgreSQL(Store):
         cluster_resource = self._declare_object(
             "Cluster", build_cluster_spec(database), opts, {"pulumi.com/waitFor": _ready_conditions(database)}
         )
-        self._databases = [cluster_resource]
+        self.databases = [cluster_resource]
         if database.has_standbys:
             # The operator would delete a budget that has the Cluster's own name.
             budget = f"{self.name}-instances"

@@ -48,7 +48,7 @@ def list_operator_flows(cluster: Cluster) -> Iterator[Flow]:
 
 def _list_bucket_flows(pods: Pods, bucket: Bucket) -> Iterator[Flow]:
     yield Flow(pods, derive(_locate_s3, bucket.endpoint, bucket.cidrs), (derive(_parse_port, bucket.endpoint),))
-    if bucket._may_use_pod_identity:
+    if bucket.may_use_pod_identity:
         yield Flow(pods, _POD_IDENTITY_AGENT, (_POD_IDENTITY_PORT,))
 
 

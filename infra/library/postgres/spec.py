@@ -288,7 +288,7 @@ def _object_store_spec(bucket: Bucket, secret: str) -> Spec:
     return {
         "destinationPath": bucket.url,
         **({"endpointURL": bucket.endpoint} if bucket.endpoint else {}),
-        "s3Credentials": keys if bucket._has_keys else {"inheritFromIAMRole": True},
+        "s3Credentials": keys if bucket.has_keys else {"inheritFromIAMRole": True},
     }
 
 

@@ -28,9 +28,9 @@ _TOPOLOGY_KINDS = (
     *("Vhost", "Exchange", "Queue", "Binding", "Policy", "OperatorPolicy", "SuperStream"),
     *("User", "Permission", "TopicPermission", "Shovel", "Federation", "SchemaReplication"),
 )
-_USUAL_SECONDS = 10
+USUAL_SECONDS = 10
 """A program or an Output that takes longer than this may itself be waiting for the broker."""
-_PREVIEW_SECONDS = 120
+PREVIEW_SECONDS = 120
 _UPDATE_SECONDS = 1800
 """The longest wait for an Output. An update may first have to create slow resources."""
 
@@ -73,7 +73,7 @@ class ClientNamespaces:
 
     async def _resolve(self, program: ProgramProgress | None) -> Any:
         """The result has no dependencies, because the replacement of a client's namespace must not reach the broker."""
-        deadline = time.monotonic() + _USUAL_SECONDS
+        deadline = time.monotonic() + USUAL_SECONDS
         while program and (program.is_blocked or (program.is_unfinished and time.monotonic() < deadline)):
             await asyncio.sleep(0.01)
         self._is_final = True
@@ -96,11 +96,11 @@ class ClientNamespaces:
         A Namespace that depends on the broker has no outputs before the broker exists, but its declared name is known.
         """
         value = asyncio.ensure_future(namespace.future())
-        await asyncio.wait([value], timeout=_USUAL_SECONDS)
+        await asyncio.wait([value], timeout=USUAL_SECONDS)
         if not value.done() and (waiting := await self._list_waiting_namespaces()):
             namespace.apply(lambda known: None if known in waiting else log_refusal(self._refuse_output(client)))
             return waiting, False
-        await asyncio.wait([value], timeout=_PREVIEW_SECONDS if pulumi.runtime.is_dry_run() else _UPDATE_SECONDS)
+        await asyncio.wait([value], timeout=PREVIEW_SECONDS if pulumi.runtime.is_dry_run() else _UPDATE_SECONDS)
         if not value.done():
             await self._refuse_output(client)
         return [value.result()], await namespace.is_secret()

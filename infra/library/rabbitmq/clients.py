@@ -84,7 +84,7 @@ class ClientPlan:
         name = self.rights.name
         broker = self.broker
         flows = [Flow(self.pods, broker.pods, (broker.port,))]
-        policies = broker._allow_clients(name, broker.namespace, flows, self.opts, f"{name}.broker")
+        policies = broker.allow_clients(name, broker.namespace, flows, self.opts, f"{name}.broker")
         if self.has_egress_policy:
             spec = policy_spec(self.pods, flows)
             cast(Any, spec).egress += may_ask_dns(broker.cluster.dns).egress

@@ -95,7 +95,7 @@ class BrokerSettings:
     memory_limit: pulumi.Input[str]
 
     def __post_init__(self) -> None:
-        label = self._display_name
+        label = self.display_name
         for field in ("replicas", "delay_start_seconds", "termination_grace_seconds"):
             if type(number := getattr(self, field)) is not int and is_plain(number):
                 raise SettingsError(f"{label(field)} must be a whole number (got {number!r}).")
@@ -106,12 +106,12 @@ class BrokerSettings:
             )
         at_least(0)(label("delay_start_seconds"), self.delay_start_seconds)
         at_least(30)(label("termination_grace_seconds"), self.termination_grace_seconds)
-        self._check_tls()
+        self.check_tls()
         if is_plain((self.storage, resources_of(self))):
             self._check_sizes()
 
     def _check_sizes(self) -> None:
-        label = self._display_name
+        label = self.display_name
         for pair in (("cpu_request", "cpu_limit"), ("memory_request", "memory_limit")):
             request, limit = ((label(field), str(getattr(self, field))) for field in pair)
             if quantity(*request) > quantity(*limit):
@@ -124,17 +124,17 @@ class BrokerSettings:
                 "or more: brokers block all publishers when free disk space falls below 1.5 times their memory."
             )
 
-    def _check_tls(self) -> None:
+    def check_tls(self) -> None:
         if bool(self.tls_secret) != bool(self.tls_ca):
             raise SettingsError(
-                f"{self._display_name('tls_secret')} and {self._display_name('tls_ca')} must be set together: "
+                f"{self.display_name('tls_secret')} and {self.display_name('tls_ca')} must be set together: "
                 "the brokers need "
                 "the certificate, and clients need its CA."
             )
         if self.tls_ca:
-            check_certificates(self._display_name("tls_ca"), self.tls_ca)
+            check_certificates(self.display_name("tls_ca"), self.tls_ca)
 
-    def _display_name(self, field: str) -> str:
+    def display_name(self, field: str) -> str:
         """Returns the field's name for error messages."""
         return f"resources.{field}" if field.startswith(("cpu", "memory")) else field
 

@@ -73,8 +73,8 @@ class RabbitMQ(pulumi.ComponentResource):
     """The Secret with the administrator's ``username`` and ``password``."""
     namespaces: Sequence[pulumi.Resource] = ()
     """Use this as the ``depends_on`` of a resource that the brokers need to start, such as ``tls_secret``."""
-    _is_on_any_cluster = False
-    """An existing broker without a provider is on the cluster of whichever app uses it."""
+    is_on_any_cluster = False
+    """Internal: an existing broker without a provider is on the cluster of whichever app uses it."""
     _clients: ClientNamespaces | None = None
     """Collects the namespaces of the clients, unless the user has listed them."""
 
@@ -220,10 +220,10 @@ class RabbitMQ(pulumi.ComponentResource):
             flows: The clients' connections. Flows to other servers than ``pods`` are ignored.
         """
         fallback = f"{name}.{namespace if is_plain(namespace) else ''}.{self.pulumi_resource_name}"
-        servers = [] if self._is_on_any_cluster else [self]
-        return self._allow_clients(name, namespace, flows, on_cluster_of(servers, name, opts), fallback)
+        servers = [] if self.is_on_any_cluster else [self]
+        return self.allow_clients(name, namespace, flows, on_cluster_of(servers, name, opts), fallback)
 
-    def _allow_clients(
+    def allow_clients(
         self,
         name: str,
         namespace: pulumi.Input[str],
@@ -231,7 +231,7 @@ class RabbitMQ(pulumi.ComponentResource):
         opts: pulumi.ResourceOptions,
         fallback: str,
     ) -> list[pulumi.Resource]:
-        """Declares the clients' policy. ``fallback`` is its Pulumi name if a name or namespace is an Output."""
+        """Internal: declares the clients' policy. ``fallback`` is its Pulumi name if the usual one is an Output."""
         self._allow_namespace(name, namespace, opts)
         namespace, *_ = validated(_check_allowed, namespace, name, self.reference, self._allowed)
         rows = [flow for flow in flows if flow.server == self.pods]
@@ -339,7 +339,7 @@ class ExistingRabbitMQ(RabbitMQ):
         current_routing_check().add_broker(self.reference, None)
         resource_name = _name_reference(name, namespace)
         pulumi.ComponentResource.__init__(self, _TYPE, resource_name, None, opts)
-        self._is_on_any_cluster = provider_of(self) is None
+        self.is_on_any_cluster = provider_of(self) is None
         self._may_change = bool(opts and (opts.depends_on or opts.parent))
         if self._may_change:
             Ready(resource_name, self)

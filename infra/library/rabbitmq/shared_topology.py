@@ -56,28 +56,28 @@ class SharedTopology(Topology):
 
     def expect_only(self, external: Sequence[str], bound_elsewhere: Sequence[str]) -> None:
         """Tells the routing check that the definitions are the whole vhost, except for these names."""
-        self._contribution.external = external
-        self._contribution.bound_elsewhere = bound_elsewhere
+        self.contribution.external = external
+        self.contribution.bound_elsewhere = bound_elsewhere
 
-    def _describe_contribution(
+    def describe_contribution(
         self, name: str, args: TopologyArgs, definitions: Definitions, provider: pulumi.ProviderResource | None
     ) -> Contribution:
-        contribution = super()._describe_contribution(name, args, definitions, provider)
+        contribution = super().describe_contribution(name, args, definitions, provider)
         contribution.title = f"The Vhost {name}"
         contribution.external = ["*"]
         contribution.lists_exchanges = True
         return contribution
 
-    def _declare_vhost(self, name: pulumi.Input[str]) -> list[RabbitmqObject]:
+    def declare_vhost(self, name: pulumi.Input[str]) -> list[RabbitmqObject]:
         if self._vhost_spec is None:
             return []
         self._compare_vhost_settings(self._vhost_spec)
-        broker = self._args.cluster
+        broker = self.args.cluster
         vhost = RabbitmqObject(
             f"{self.pulumi_resource_name}-vhost",
             "Vhost",
             name=derive(unique_name, name, broker["name"], self.pulumi_resource_name),
-            namespace=self._args.namespace,
+            namespace=self.args.namespace,
             labels=input_labels(derive(to_label_value, name), "vhost"),
             annotations=build_shared_annotations(),
             spec={"name": name, **self._vhost_spec, "rabbitmqClusterReference": broker},
@@ -95,7 +95,7 @@ class SharedTopology(Topology):
             remedy = "To use another component's vhost, pass create_vhost=False."
             _require_same_settings(subject, {key: first_value}, {key: value}, remedy)
 
-    def _create_object(self, plan: ObjectPlan) -> RabbitmqObject:
+    def create_object(self, plan: ObjectPlan) -> RabbitmqObject:
         name = name_on_broker(plan.kind, plan.spec)
         key: tuple[Any, ...] = (provider_of(self), *self._location, plan.kind, name)
         self._specs[plan.kind, name] = plan.spec
@@ -104,7 +104,7 @@ class SharedTopology(Topology):
             return self._borrow(plan, name, first)
         self._registry.resource_names.add(plan.resource_name)
         match: pulumi.Output[Match] = pulumi.Output.from_input(log_refusal(self._match(plan, name)))
-        resource = super()._create_object(self._continue_deployed(plan, match))
+        resource = super().create_object(self._continue_deployed(plan, match))
         self._registry.declarations[key] = Declaration(self.pulumi_resource_name, plan.spec, resource, match)
         return resource
 
@@ -125,14 +125,14 @@ class SharedTopology(Topology):
         found = await match.future() or Match()
         for duplicate in found.take_duplicates(lambda name: name == plan.resource_name):
             is_released = await self._registry.is_released(duplicate)
-            for resource in self._vhosts if is_released else [self._release(plan, duplicate, plan.resource_name)]:
+            for resource in self.vhosts if is_released else [self._release(plan, duplicate, plan.resource_name)]:
                 await resource.urn.future()
         return []
 
     def _continue_deployed(self, plan: ObjectPlan, match: pulumi.Output[Match]) -> ObjectPlan:
         """Gives the resource the URN and the name of the deployed object, if there is one."""
         kept = pulumi.ResourceOptions(aliases=[match.apply(_choose_alias)], ignore_changes=["metadata.name"])
-        defaults = list_explicit_defaults(plan.kind, plan.spec, topology_version_of(self._args.cluster))
+        defaults = list_explicit_defaults(plan.kind, plan.spec, topology_version_of(self.args.cluster))
         return replace(
             plan,
             name=pulumi.Output.concat(plan.name, match.apply(lambda found: found.name_suffix)),
@@ -157,7 +157,7 @@ class SharedTopology(Topology):
         opts = pulumi.ResourceOptions(
             parent=self, depends_on=plan.opts.depends_on, aliases=[duplicate.urn], ignore_changes=["metadata", "spec"]
         )
-        return super()._create_object(replace(plan, resource_name=name, opts=retain_on_delete(opts)))
+        return super().create_object(replace(plan, resource_name=name, opts=retain_on_delete(opts)))
 
     async def _report_usage(self) -> None:
         component = f"the Vhost {self.pulumi_resource_name}"
@@ -167,12 +167,12 @@ class SharedTopology(Topology):
         objects = (vhost._replace(kind=kind, name=name) for kind, name in reversed(self._specs))
         specs = [await _resolve_spec(spec) for spec in self._specs.values()]
         fallbacks = [identity for spec in specs for identity in list_fallbacks(vhost, spec)]
-        needed = [*objects, *map(vhost.of_exchange, self._existing), *fallbacks, vhost]
+        needed = [*objects, *map(vhost.of_exchange, self.existing_exchanges), *fallbacks, vhost]
         await self._registry.add_usage(component, provider_of(self), needed)
 
     @property
     def _location(self) -> tuple[pulumi.Input[str], ...]:
-        return self._args.cluster["namespace"], self._args.cluster["name"], self._args.definitions.vhost
+        return self.args.cluster["namespace"], self.args.cluster["name"], self.args.definitions.vhost
 
     @cached_property
     def _vhost_identity(self) -> asyncio.Future[Identity | None]:

@@ -77,21 +77,21 @@ class Topology(pulumi.ComponentResource):
     def __init__(self, name: str, args: TopologyArgs, opts: pulumi.ResourceOptions | None = None) -> None:
         [definitions] = validated(check_definitions, args.definitions)
         location = {"vhost": definitions.vhost, "namespace": args.namespace, "qualified_names": args.qualified_names}
-        self._contribution = self._describe_contribution(name, args, definitions, provider_of(opts))
+        self.contribution = self.describe_contribution(name, args, definitions, provider_of(opts))
         # Pulumi registers no child before its parent.
-        is_sound = current_routing_check().add(self._contribution)
+        is_sound = current_routing_check().add(self.contribution)
         opts = pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(depends_on=is_sound))
         super().__init__("eco2:topology:Topology", name, *with_fixed_location(opts, **location))
-        self._args = args
+        self.args = args
         self._prefix = f"{name}-" if args.qualified_names else ""
         self._declared: dict[tuple[str, str], tuple[str, ...]] = {}
-        self._existing = [exchange.name for exchange in definitions.exchanges if exchange.existing]
+        self.existing_exchanges = [exchange.name for exchange in definitions.exchanges if exchange.existing]
         self._queues = {queue.name for queue in definitions.queues}
-        self._vhosts = self._declare_vhost(definitions.vhost)
+        self.vhosts = self.declare_vhost(definitions.vhost)
         self._declare_contents(definitions)
         self.register_outputs({"vhost": definitions.vhost})
 
-    def _describe_contribution(
+    def describe_contribution(
         self, name: str, args: TopologyArgs, definitions: Definitions, provider: pulumi.ProviderResource | None
     ) -> Contribution:
         namespace = args.cluster.get("namespace", args.namespace)
@@ -106,7 +106,7 @@ class Topology(pulumi.ComponentResource):
             external=() if owns_vhost else ("*",),
         )
 
-    def _declare_vhost(self, name: pulumi.Input[str]) -> list[RabbitmqObject]:
+    def declare_vhost(self, name: pulumi.Input[str]) -> list[RabbitmqObject]:
         """Returns what the vhost's contents must wait for."""
         self.vhost = self._declare_object("Vhost", (), name, {"name": name, "defaultQueueType": "quorum"}, ())
         return [self.vhost]
@@ -124,7 +124,7 @@ class Topology(pulumi.ComponentResource):
         routes = Routes(definitions, exchanges, queues)
         for binding in definitions.bindings:
             ends = (exchanges.get(binding.exchange), queues.get(binding.queue), exchanges.get(binding.to_exchange))
-            after = [end for end in ends if end] or self._vhosts
+            after = [end for end in ends if end] or self.vhosts
             parts = _identify_binding(binding)
             resource = self._declare_object("Binding", parts, binding_name(binding), binding_spec(binding), after)
             routes.add_binding(binding, resource)
@@ -141,7 +141,7 @@ class Topology(pulumi.ComponentResource):
 
         It also waits for its routes, because a running queue or exchange uses them at once.
         """
-        after = {policy.name: [*self._vhosts, *routes.list_needed_by(policy)] for policy in definitions.policies}
+        after = {policy.name: [*self.vhosts, *routes.list_needed_by(policy)] for policy in definitions.policies}
         for policy, target in list_policy_targets(definitions):
             declared = queues if isinstance(target, Queue) else exchanges
             if target.name in declared:
@@ -150,7 +150,7 @@ class Topology(pulumi.ComponentResource):
             self._declare_object("Policy", (policy.name,), policy_name(policy), policy_spec(policy), after[policy.name])
 
     def _declare_in_vhost(self, kind: str, name: str, spec: Mapping[str, Any]) -> RabbitmqObject:
-        return self._declare_object(kind, (name,), object_name(name), spec, self._vhosts)
+        return self._declare_object(kind, (name,), object_name(name), spec, self.vhosts)
 
     def _declare_object(
         self,
@@ -161,8 +161,8 @@ class Topology(pulumi.ComponentResource):
         after: Sequence[pulumi.Resource],
     ) -> RabbitmqObject:
         """Declares one object. ``parts`` identify it in its kind and vhost. ``short`` is its unqualified name."""
-        args = self._args
-        vhost = self._args.definitions.vhost
+        args = self.args
+        vhost = self.args.definitions.vhost
         if not args.qualified_names and not is_plain(vhost):
             raise SettingsError("A Topology's vhost can be an Output only with qualified_names=True.")
         is_short = not args.qualified_names and is_object_name(str(short))
@@ -181,15 +181,15 @@ class Topology(pulumi.ComponentResource):
             opts = opts.merge(unprotect_with(self._list_subjects(kind, spec["name"])))
         prefix = f"{self._prefix}{kind.lower()}-"
         resource_name, opts = name_child(derive("{}{}".format, prefix, name), prefix + fallback, opts)
-        return self._create_object(ObjectPlan(resource_name=resource_name, kind=kind, name=name, spec=spec, opts=opts))
+        return self.create_object(ObjectPlan(resource_name=resource_name, kind=kind, name=name, spec=spec, opts=opts))
 
     def _list_subjects(self, kind: str, name: str) -> list[Subject]:
         owner = self.pulumi_resource_name
-        served = [Subject(QUEUE, self._args.helpers[name], owner)] if name in self._args.helpers else []
+        served = [Subject(QUEUE, self.args.helpers[name], owner)] if name in self.args.helpers else []
         return [*served, *list_broker_subjects(kind, name, self._queues, owner)]
 
-    def _create_object(self, plan: ObjectPlan) -> RabbitmqObject:
-        args = self._args
+    def create_object(self, plan: ObjectPlan) -> RabbitmqObject:
+        args = self.args
         vhost = args.definitions.vhost
         location: dict[str, Any] = {"rabbitmqClusterReference": args.cluster}
         if plan.kind != "Vhost":
@@ -210,7 +210,7 @@ class Topology(pulumi.ComponentResource):
         """Tells the policy pack which of the exchanges that an object refers to are declared elsewhere."""
         settings = spec.get("arguments", spec.get("definition"))
         used = [spec.get("source"), spec.get("destination"), *(settings.values() if settings else ())]
-        names = [name for name in self._existing if name in used]
+        names = [name for name in self.existing_exchanges if name in used]
         return {EXISTING_EXCHANGES: "\n".join(names)} if names else {}
 
     def _reserve_name(self, kind: str, name: str, parts: tuple[str, ...]) -> None:

@@ -102,7 +102,7 @@ class Vhost(pulumi.ComponentResource):
         version = _find_version(broker)
         given, alert_backlog, _ = validated(_check_arguments, given, alert_backlog, version)
         vhost_spec = _build_vhost_spec(default_queue_type, tags)
-        opts = on_cluster_of([] if broker._is_on_any_cluster else [broker], name, opts)
+        opts = on_cluster_of([] if broker.is_on_any_cluster else [broker], name, opts)
         super().__init__(_TYPE, name, *with_fixed_location(opts, vhost=given.vhost, broker=broker.host))
         self.vhost = given.vhost
         self._broker = broker

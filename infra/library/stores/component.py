@@ -54,7 +54,7 @@ class Redis(Store):
     """The Service behind ``host``."""
     secret_name: pulumi.Output[str]
     """The Secret with the key ``password``."""
-    _url = "redis://:{password}@{host}:{port}/0"
+    url_template = "redis://:{password}@{host}:{port}/0"
 
     @accepts_inputs
     def __init__(
@@ -121,29 +121,30 @@ class Redis(Store):
         network_args = NetworkArgs(flows=flows, names=closed, home=self.namespace, dns=cluster.dns)
         network = Network(name, network_args, self._child_options(*namespaces))
         if not create_namespace:
-            network._isolate_pods([servers, sentinels] if high_availability else [servers])
+            network.isolate_pods([servers, sentinels] if high_availability else [servers])
         store = (replicated.RedisWithSentinels if high_availability else redis.Redis)(
             name, args, self._child_options(network)
         )
         self.service_name = self.secret_name = when_ready(store, name)
         self.sentinels = store.sentinels
         self.primary_name = store.primary_name
-        self._servers = {servers: self.port}
-        self._fields = {"host": self.host, "port": str(self.port)}
+        self.server_ports = {servers: self.port}
+        self.template_fields = {"host": self.host, "port": str(self.port)}
         if high_availability:
-            self._servers = {servers: self.port, sentinels: replicated.SENTINEL_PORT}
-            self._fields = {"sentinels": derive(",".join, self.sentinels), "primary_name": self.primary_name}
+            self.server_ports = {servers: self.port, sentinels: replicated.SENTINEL_PORT}
+            self.template_fields = {"sentinels": derive(",".join, self.sentinels), "primary_name": self.primary_name}
             after = self._child_options(*namespaces)
             monitor_redis(name, servers=servers, sentinels=sentinels, pods=replicated.PODS, cluster=cluster, opts=after)
         self.register_outputs({"host": self.host})
 
-    def _as_env_variable(self) -> Variable:
+    def as_env_variable(self) -> Variable:
+        """Internal: returns the URL, which exists only without Sentinels."""
         if self.sentinels:
             raise SettingsError(
                 f"The Redis {self.primary_name} has high_availability, so no single URL leads to its primary: give "
                 'uses its format("{sentinels}"), format("{primary_name}") and format("{password}").'
             )
-        return super()._as_env_variable()
+        return super().as_env_variable()
 
     def _generate_password(
         self, name: str, namespaces: Sequence[pulumi.Resource], cluster: Cluster

@@ -22,16 +22,16 @@ class Store(pulumi.ComponentResource):
 
     namespace: pulumi.Input[str]
     password: pulumi.Output[str]
-    _url: str
-    """The template of its URL."""
-    _fields: Mapping[str, pulumi.Input[str]]
-    """The fields of templates, except the password."""
-    _servers: Mapping[Pods, int]
-    """The pods that clients connect to, and their ports."""
-    _databases: Sequence[pulumi.Resource] = ()
-    """The Kubernetes objects whose data an app's migration changes."""
-    _has_policies: bool = True
-    """False if the namespace's owner manages the NetworkPolicies. A pod's first policy blocks all other clients."""
+    url_template: str
+    """Internal: the template of its URL."""
+    template_fields: Mapping[str, pulumi.Input[str]]
+    """Internal: the fields of templates, except the password."""
+    server_ports: Mapping[Pods, int]
+    """Internal: the pods that clients connect to, and their ports."""
+    databases: Sequence[pulumi.Resource] = ()
+    """Internal: the Kubernetes objects whose data an app's migration changes."""
+    has_policies: bool = True
+    """Internal: false if the namespace's owner manages the policies. A pod's first policy blocks all other clients."""
 
     @accepts_inputs
     def format(self, template: str) -> "Variable":
@@ -46,30 +46,32 @@ class Store(pulumi.ComponentResource):
             template: A string with fields in braces, such as ``"{host}:{port}"``. If it contains ``://``, the password
                 is percent-encoded.
         """
-        known = [*self._fields, "password"]
+        known = [*self.template_fields, "password"]
         if unknown := [name for name in _list_template_fields(template) if name not in known]:
             listed = ", ".join(f"{{{name}}}" for name in known)
             raise SettingsError(f"The template has the unknown field {{{unknown[0]}}}: use {listed}.")
         return Variable(self, template)
 
-    def _as_env_variable(self) -> "Variable":
-        return self.format(self._url)
+    def as_env_variable(self) -> "Variable":
+        """Internal: returns the store's URL."""
+        return self.format(self.url_template)
 
-    def _list_flows_from_client(self, client: Peer) -> list[Flow]:
-        return [Flow(client, pods, (port,)) for pods, port in self._servers.items()]
+    def list_flows_from_client(self, client: Peer) -> list[Flow]:
+        """Internal: returns the connections that a client needs."""
+        return [Flow(client, pods, (port,)) for pods, port in self.server_ports.items()]
 
-    def _allow_app_connections(
+    def allow_app_connections(
         self, name: str, namespace: pulumi.Input[str], flows: Sequence[Flow], opts: pulumi.ResourceOptions
     ) -> list[pulumi.Resource]:
-        """Allows the app ``name`` in ``namespace`` to connect. Returns the resources that its pods must wait for."""
+        """Internal: allows the app ``name`` in ``namespace`` to connect. Returns what its pods must wait for."""
         after = pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(depends_on=[self]))
         needed: list[pulumi.Resource] = [self]
-        for pods in self._servers if self._has_policies else ():
+        for pods in self.server_ports if self.has_policies else ():
             policy_name = derive(unique_name, pods.name, namespace, name)
             metadata = metadata_of(policy_name, self.namespace, to_label_value(name), COMPONENT)
             spec = policy_spec(pods, flows)
             usual = derive("{}-{}".format, self.namespace, policy_name)
-            named = name_child(usual, f"{name}.{pods.name}.{self._servers[pods]}", after)
+            named = name_child(usual, f"{name}.{pods.name}.{self.server_ports[pods]}", after)
             needed.append(NetworkPolicy(*named, metadata=metadata, spec=spec))
         return needed
 
@@ -83,7 +85,7 @@ class Variable:
 
     def value(self) -> pulumi.Output[str]:
         """Returns the filled template, as a secret."""
-        return pulumi.Output.secret(derive(self._fill_template, self.store.password, self.store._fields))
+        return pulumi.Output.secret(derive(self._fill_template, self.store.password, self.store.template_fields))
 
     def _fill_template(self, password: str, fields: Mapping[str, str]) -> str:
         is_url = "://" in self.template

@@ -61,11 +61,11 @@ class Redis(pulumi.ComponentResource):
         super().__init__("eco2:redis:Redis", name, None, opts)
         self.tls = args.external_host is not None
         if args.external_host is None:
-            self._declare_servers(name, args)
+            self.declare_servers(name, args)
         self.host = args.external_host or derive("{}.{}.svc".format, name, args.namespace)
         self.register_outputs({"host": self.host})
 
-    def _declare_servers(self, name: str, args: RedisArgs) -> None:
+    def declare_servers(self, name: str, args: RedisArgs) -> None:
         serve(name, args, server(args, name), self)
 
 

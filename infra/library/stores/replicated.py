@@ -95,7 +95,7 @@ class RedisWithSentinels(Redis):
     caller must add ``client_flows`` and DNS.
     """
 
-    def _declare_servers(self, name: str, args: RedisArgs) -> None:
+    def declare_servers(self, name: str, args: RedisArgs) -> None:
         group = _SentinelGroup(name, args, self)
         self.sentinels = group.list_pod_addresses(group.sentinels, SENTINEL_PORT)
         self.primary_name = name

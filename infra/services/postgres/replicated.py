@@ -135,10 +135,10 @@ class _ImportedPostgreSQL(PostgreSQL):
         self._single = single
         super().__init__(name, **arguments)
 
-    def _import_source(self) -> ImportSource:
+    def import_source(self) -> ImportSource:
         return ImportSource(move.SINGLE_HOST)
 
-    def _declare_prerequisites(self, operator: Sequence[pulumi.Resource]) -> Sequence[pulumi.Resource]:
+    def declare_prerequisites(self, operator: Sequence[pulumi.Resource]) -> Sequence[pulumi.Resource]:
         return [move.declare_step_job("freeze", self._config, self, [self._single, *operator])]
 
 

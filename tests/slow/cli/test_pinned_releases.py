@@ -40,7 +40,7 @@ def published(monkeypatch: pytest.MonkeyPatch) -> dict[str, bytes]:
         return files[url]
 
     monkeypatch.setitem(DEFAULT_MANIFESTS, CLUSTER, MOVED)
-    monkeypatch.setattr(manifests, "_download_manifest", download)
+    monkeypatch.setattr(manifests, "download_manifest", download)
     return files
 
 

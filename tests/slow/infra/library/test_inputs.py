@@ -27,7 +27,8 @@ def list_callables() -> Iterator[Any]:
         if exported not in RETURNED_BY_METHODS:
             yield exported
         for name, method in inspect.getmembers(exported, inspect.isroutine):
-            if not name.startswith("_") and "infra." in method.__module__:
+            is_internal = name.startswith("_") or (method.__doc__ or "").startswith("Internal:")
+            if not is_internal and "infra." in method.__module__:
                 yield method
 
 

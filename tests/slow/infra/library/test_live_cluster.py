@@ -82,7 +82,7 @@ def authority(tmp_path_factory: pytest.TempPathFactory) -> Authority:
 
 @pytest.fixture
 def server(authority: Authority, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Server]:
-    monkeypatch.setattr(api, "_PAUSES", (0, 0))
+    monkeypatch.setattr(api, "PAUSES", (0, 0))
     monkeypatch.setattr(live, "has_engine", lambda: True)
     monkeypatch.setenv("HOME", str(tmp_path))
     for variable in ("KUBECONFIG", "KUBERNETES_SERVICE_HOST"):
@@ -92,7 +92,7 @@ def server(authority: Authority, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 
 
 def connect(kubeconfig: object = "", **settings: str) -> LiveCluster:
-    return LiveCluster._from_settings({"kubeconfig": kubeconfig, **settings}.get)
+    return LiveCluster.from_settings({"kubeconfig": kubeconfig, **settings}.get)
 
 
 def read_namespace(cluster: LiveCluster) -> object:

@@ -76,8 +76,8 @@ def test_users_unit_test_can_wait_for_a_client_of_the_broker():
 
 
 def test_preview_refuses_a_namespace_that_never_resolves(monkeypatch):
-    monkeypatch.setattr(allowed_namespaces, "_USUAL_SECONDS", 0.1)
-    monkeypatch.setattr(allowed_namespaces, "_PREVIEW_SECONDS", 0.1)
+    monkeypatch.setattr(allowed_namespaces, "USUAL_SECONDS", 0.1)
+    monkeypatch.setattr(allowed_namespaces, "PREVIEW_SECONDS", 0.1)
     monkeypatch.setattr(pulumi.runtime, "is_dry_run", lambda: True)
     with pytest.raises(SettingsError, match="namespace of shop, but that Output seems to wait for the broker"):
         record_allowed(lambda broker: broker.admit("shop", pulumi.Output.from_input(asyncio.Future()), []))

@@ -57,7 +57,7 @@ def test_huge_manifest_is_refused(file: Path, monkeypatch: pytest.MonkeyPatch) -
 
 def test_download_is_cached_and_reverified(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     fetched: list[str] = []
-    monkeypatch.setattr(manifests, "_download_manifest", lambda url: fetched.append(url) or BODY)
+    monkeypatch.setattr(manifests, "download_manifest", lambda url: fetched.append(url) or BODY)
     for _ in range(2):
         manifest(URL, tmp_path=tmp_path).objects()
     assert fetched == [URL]
