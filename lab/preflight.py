@@ -17,6 +17,7 @@ from pathlib import Path
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout, get_cache_root
 from eco2._base.processes import run
+from eco2._routing.versions import Version, format_version, parse_version
 from lab.builder.tools import list_all_tools, read_go_directive
 from lab.kubernetes.network import RANGES, find_overlapping_networks
 from lab.kubernetes.nodes import BRIDGE
@@ -38,7 +39,7 @@ class MachineFacts:
     distribution: str
     """``ID`` of os-release."""
     user: int
-    go: tuple[int, int] | None
+    go: Version | None
     """The Go version, or None if Go is missing."""
     networks: Sequence[str]
     """The address ranges that other interfaces and routes use."""
@@ -46,7 +47,7 @@ class MachineFacts:
     """The free space for the cache or the checkout, whichever is less."""
 
 
-def find_host_problems(facts: MachineFacts, *, go_needed: tuple[int, int], bytes_needed: int) -> list[str]:
+def find_host_problems(facts: MachineFacts, *, go_needed: Version, bytes_needed: int) -> list[str]:
     """Return one line for each reason why the lab cannot run here."""
     found = []
     if facts.system != "Linux":
@@ -66,13 +67,13 @@ def find_host_problems(facts: MachineFacts, *, go_needed: tuple[int, int], bytes
     return found
 
 
-def find_go_problems(go: tuple[int, int] | None, needed: tuple[int, int]) -> list[str]:
+def find_go_problems(go: Version | None, needed: Version) -> list[str]:
     """Return the reasons why this Go version cannot build the tools."""
-    wanted = ".".join(map(str, needed))
+    wanted = format_version(needed)
     if go is None:
         return [f"Go is missing: install Go {wanted} or newer and put it on PATH"]
     if go < needed:
-        return [f"Go {'.'.join(map(str, go))} is too old: install Go {wanted} or newer"]
+        return [f"Go {format_version(go)} is too old: install Go {wanted} or newer"]
     return []
 
 
@@ -89,7 +90,7 @@ def gather_facts(cache: Path, checkout: Path) -> MachineFacts:
     )
 
 
-def required_go_version(checkout: Checkout) -> tuple[int, int]:
+def required_go_version(checkout: Checkout) -> Version:
     """Return the Go version that the tools require."""
     return read_go_directive((checkout.tools / "go.mod").read_text())
 
@@ -113,12 +114,11 @@ def parse_distribution_id(os_release: str) -> str:
     return match.group(1) if match else ""
 
 
-def read_go_version() -> tuple[int, int] | None:
+def read_go_version() -> Version | None:
     """Return the major and minor version of the Go on PATH."""
     if not shutil.which("go"):
         return None
-    match = re.match(r"go(\d+)\.(\d+)", run(["go", "env", "GOVERSION"]))
-    return (int(match.group(1)), int(match.group(2))) if match else None
+    return parse_version(run(["go", "env", "GOVERSION"]).removeprefix("go")) or None
 
 
 def find_foreign_networks(own_bridge: str | None) -> list[str]:

@@ -12,13 +12,14 @@ from .resources import as_mapping, as_sequence, get_value_at_path
 
 MANAGER = "envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager"
 JWT = "envoy.extensions.filters.http.jwt_authn.v3.JwtAuthentication"
-_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 
 def listener_requires_tokens(bootstrap: str, port: int) -> bool:
     """Whether a listener has this port, and each of its filter chains verifies tokens. JSON is read as YAML."""
     try:
-        listeners = as_sequence(get_value_at_path(yaml.load(bootstrap, _LOADER), "static_resources.listeners"))
+        # PyYAML refuses JSON that is indented with tabs.
+        content = yaml.safe_load(bootstrap.expandtabs())
+        listeners = as_sequence(get_value_at_path(content, "static_resources.listeners"))
     except (yaml.YAMLError, ValueError):
         return False
     chains = [

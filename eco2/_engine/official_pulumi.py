@@ -2,7 +2,6 @@
 
 import os
 import pwd
-import re
 import shutil
 from functools import cache
 from importlib.metadata import version
@@ -11,7 +10,8 @@ from pathlib import Path
 from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.processes import CommandError, run
-from infra.library.engine.versions import OLDEST_PULUMI, RECOMMENDED_PULUMI, format_version
+from eco2._routing.versions import format_version, parse_version
+from infra.library.engine.versions import OLDEST_PULUMI, RECOMMENDED_PULUMI
 
 LANGUAGE_HOST = "pulumi-language-python"
 WRAPPER_FOLDER = "pulumi-wrapper"
@@ -58,12 +58,12 @@ def _is_lab_engine(engine: Path) -> bool:
 def _is_recent(engine: str) -> bool:
     """Return whether the engine is recent enough. If it is not, print the reason once."""
     try:
-        match = re.search(r"(\d+)\.(\d+)\.\d+", run([engine, "version"], environment=_WITHOUT_CLOUD))
+        found = parse_version(run([engine, "version"], environment=_WITHOUT_CLOUD), parts=3)
     except (CommandError, OSError):
-        match = None
-    if match and (int(match[1]), int(match[2])) >= OLDEST_PULUMI:
+        found = ()
+    if found >= OLDEST_PULUMI:
         return True
-    problem = f"is version {match[0]}" if match else "does not report its version"
+    problem = f"is version {format_version(found)}" if found else "does not report its version"
     say(f"{engine} {problem}, so it is not used. Eco² supports {WANTED}")
     return False
 

@@ -7,6 +7,7 @@ from typing import Any
 import yaml
 
 from eco2._base.errors import CliError
+from eco2._libyaml import SafeLoader
 
 NAMESPACE = "eco2"
 
@@ -81,7 +82,7 @@ def qualify_keys(values: Mapping[str, Any], project: str) -> dict[str, Any]:
 def _parse_yaml(content: bytes) -> Any:
     """Parses YAML with the faster libyaml, if present. Errors come from the Python parser, which is more precise."""
     try:
-        return yaml.load(content, getattr(yaml, "CSafeLoader", yaml.SafeLoader))
+        return yaml.load(content, SafeLoader)
     except yaml.YAMLError:
         return yaml.safe_load(content)
 

@@ -10,7 +10,7 @@ from typing import Any
 
 from .plugins import EXCHANGE_TYPES
 from .settings import ANYTHING, COUNT, EXCHANGE, POSITIVE, QUEUE_TYPES, QUORUM, SETTINGS, Setting, Values, one_of
-from .versions import Version, parse_version
+from .versions import Version, parse_rabbitmq_version
 
 Series = tuple[int, int]
 
@@ -103,7 +103,7 @@ def to_series(version: Version | None) -> Series | None:
 
 def parse_series(version: str) -> Series | None:
     """Returns the series of a version or a tag such as ``4.2.9-management``, or None."""
-    return to_series(parse_version(version))
+    return to_series(parse_rabbitmq_version(version))
 
 
 def format_series(series: Series) -> str:

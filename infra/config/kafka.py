@@ -4,6 +4,8 @@ import re
 from dataclasses import dataclass
 from typing import Annotated
 
+from eco2._routing.versions import parse_version
+
 from ..library.engine.checks import at_least, one_of
 from ..library.engine.errors import SettingsError
 from ..library.kubernetes.resources import quantity
@@ -27,10 +29,6 @@ def addresses(name: str, text: str) -> list[tuple[str, int]]:
 
 _VERSION = re.compile(r"[0-9]+\.[0-9]+\.[0-9]+")
 _METADATA_VERSION = re.compile(r"[0-9]+\.[0-9]+(-IV[0-9]+)?")
-
-
-def _release_series(version: str) -> tuple[int, ...]:
-    return tuple(map(int, re.findall(r"[0-9]+", version)[:2]))
 
 
 def _check_version(name: str, version: str) -> None:
@@ -61,7 +59,7 @@ class KafkaSettings(Component):
         super().__post_init__()
         if self.secret and not self.bootstrap:
             raise SettingsError("kafkaSecret needs kafkaBootstrap. Set kafkaBootstrap, or unset kafkaSecret.")
-        if _release_series(self.metadata_version) > _release_series(self.version):
+        if parse_version(self.metadata_version) > parse_version(self.version):
             raise SettingsError(
                 f"kafkaMetadataVersion {self.metadata_version} is newer than kafkaVersion {self.version}, whose "
                 "brokers cannot read that format."

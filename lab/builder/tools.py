@@ -25,6 +25,7 @@ from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT
 from eco2._base.processes import CommandError, run
+from eco2._routing.versions import Version, parse_version
 
 _PROGRAMS: Mapping[str, Sequence[str]] = {
     "kubernetes": (
@@ -237,12 +238,12 @@ def required_version(go_mod: str, module: str) -> str:
     return match.group(1) if match else ""
 
 
-def read_go_directive(go_mod: str) -> tuple[int, int]:
+def read_go_directive(go_mod: str) -> Version:
     """Return the module's minimum Go version as (major, minor)."""
-    match = re.search(r"^go (\d+)\.(\d+)", go_mod, re.MULTILINE)
+    match = re.search(r"^go (\S+)", go_mod, re.MULTILINE)
     if match is None:
         raise CliError("go.mod has no `go` directive: add one")
-    return int(match.group(1)), int(match.group(2))
+    return parse_version(match[1])
 
 
 def list_all_tools(folder: Path) -> list[Tool]:

@@ -8,6 +8,7 @@ from typing import Any
 
 import yaml
 
+from eco2._libyaml import SafeLoader
 from lab.builder import tools
 from lab.builder.images import KEDA, METRICS_SERVER, S3, TRAEFIK
 from lab.kubernetes import s3, traefik
@@ -25,7 +26,6 @@ _IMAGES = ("coredns", "local-path-provisioner", "python", MODEL, KAFKA, S3, TRAE
 _DNS_TTL_OF_EKS, _DNS_TTL_OF_GKE = 5, 30
 """DNS cache times in seconds. The stack for fault tests gets the longer one."""
 _HOST = "kubernetes.io/hostname"
-_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 Object = dict[str, Any]
 
@@ -52,7 +52,7 @@ def render_addon_manifests(
 
 
 def parse_objects(stream: str) -> list[Object]:
-    return [obj for obj in yaml.load_all(stream, _LOADER) if obj]
+    return [obj for obj in yaml.load_all(stream, SafeLoader) if obj]
 
 
 def use_own_images(objects: Iterable[Object], reference: Callable[[str], str]) -> None:

@@ -1,6 +1,7 @@
 """Compares the pods' resource requests with the capacity of the nodes."""
 
-from ..quantities import parse_quantity
+from eco2._routing.quantities import parse_quantity
+
 from ..resources import Stack, Violation
 from ..rule import Setting, Violations, rule
 from ..workloads import CLUSTER, Pods, list_all_pods

@@ -3,7 +3,8 @@
 https://kubernetes.io/docs/concepts/security/pod-security-standards/
 """
 
-from ..quantities import parse_quantity
+from eco2._routing.quantities import parse_quantity
+
 from ..resources import Part, as_mapping, as_sequence
 from ..rule import Violations
 from ..workloads import ALERTMANAGER, CLUSTER, MONITORING, POSTGRES, Pods, PodTemplate, pod_rule

@@ -7,7 +7,8 @@ import pytest
 import yaml
 
 from app.api.version import VERSION
-from infra.library.engine.versions import OLDEST_PULUMI, RECOMMENDED_PULUMI, format_version
+from eco2._routing.versions import format_version
+from infra.library.engine.versions import OLDEST_PULUMI, RECOMMENDED_PULUMI
 from infra.library.rabbitmq.versions import NEWEST_IMAGE
 from lab.builder import debian
 from lab.builder.images import POSTGRES_PROGRAMS, RABBITMQ, SEAWEEDFS, TRAEFIK_PACKAGE

@@ -8,9 +8,9 @@ import yaml
 from yaml.constructor import SafeConstructor
 
 from eco2._cli.check.documents import Documents, Span
+from eco2._libyaml import SafeLoader
 from eco2._routing.files import InputError, Position
 from eco2._routing.json_file import convert_numbers
-from infra.library.kubernetes.libyaml import SafeLoader
 
 _DEEPEST = 100
 _MOST_VALUES = 1_000_000

@@ -7,7 +7,7 @@ from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._cli.containers import env_file, project, variables
 from eco2._cli.containers.compose import Compose
-from eco2._routing.versions import parse_version
+from eco2._routing.versions import parse_rabbitmq_version
 from infra.library.rabbitmq.versions import NEWEST_IMAGE, NEWEST_SERIES, find_upgrade_problem
 
 _IMAGE = "RABBITMQ_IMAGE"
@@ -65,7 +65,7 @@ def check_data(compose: Compose) -> bool:
     seen = compose.read("run", "--rm", "--no-deps", "-T", "--entrypoint=sh", "rabbitmq", "-c", _INSPECT_SCRIPT)
     image = "".join(re.findall(r"(?m)^version=(\S*)", seen))
     data = _parse_data_series(seen)
-    if refusal := find_upgrade_problem(parse_version(data), parse_version(image)):
+    if refusal := find_upgrade_problem(parse_rabbitmq_version(data), parse_rabbitmq_version(image)):
         raise CliError(f"{refusal} Nothing was changed; see docs/how-to/upgrade.md")
     return bool(data) and not (image.startswith(f"{data}.") and "khepri_db" in seen)
 

@@ -7,7 +7,8 @@ from eco2._cli.doctor.remedies import update_command
 from eco2._cli.findings import Finding, ok_finding, set_command, warning_finding
 from eco2._cli.preflight.images import BROKER_IMAGE
 from eco2._cli.stack import Stack
-from infra.library.rabbitmq.versions import END_OF_SUPPORT, NEWEST_IMAGE, Version, find_upgrade_problem, image_version
+from eco2._routing.versions import Version, rabbitmq_image_version
+from infra.library.rabbitmq.versions import END_OF_SUPPORT, NEWEST_IMAGE, find_upgrade_problem
 from infra.library.settings.keys import defaults
 
 SUBJECT = "rabbitmq version"
@@ -44,7 +45,7 @@ def check_support(stack: Stack, broker: str, image: str, today: date, *, is_own:
 
 def _find_series(image: str) -> Version:
     """Returns the series in the image's tag, or an empty tuple."""
-    return (image_version(image) or ())[:2]
+    return (rabbitmq_image_version(image) or ())[:2]
 
 
 def _format_upgrade_commands(stack: Stack, series: Version) -> str:
@@ -52,6 +53,6 @@ def _format_upgrade_commands(stack: Stack, series: Version) -> str:
     update = update_command(stack)
     setup = f"eco2 setup --stack {shlex.quote(stack.name)}"
     for image in (NEWEST_IMAGE, str(defaults()["rabbitmqImage"])):
-        if not find_upgrade_problem(series, image_version(image)):
+        if not find_upgrade_problem(series, rabbitmq_image_version(image)):
             return " && ".join((update, set_command(stack.name, BROKER_IMAGE, image), setup, update))
     return ""

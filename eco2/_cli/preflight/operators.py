@@ -10,11 +10,11 @@ from shlex import quote
 from eco2._cli import program
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
 from eco2._cli.manifests import required_manifest_keys
-from eco2._cli.preflight.tools import parse_major_minor
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, Object, is_true, labels_of, name_of, namespace_of
 from eco2._project.program_code import required_autoscalers
 from eco2._project.stack_file import CLUSTER, POSTGRES, PROMETHEUS, TOPOLOGY
+from eco2._routing.versions import format_version, parse_version
 from infra.library.kubernetes.labels import PART_OF
 from infra.library.kubernetes.ownership import OWNER, get_annotation
 from infra.library.kubernetes.releases import full_image_version
@@ -161,7 +161,7 @@ def _check_topology_version(stack: Stack, operator: Object) -> Iterator[Finding]
     key = "topologyOperatorVersion"
     version = _version_from_image_tag(operator)
     image = _get_deployment_image(operator)
-    if version and needs_passwords(parse_major_minor(version)) != needs_passwords(parse_major_minor(stack.get(key))):
+    if version and needs_passwords(parse_version(version)) != needs_passwords(parse_version(stack.get(key))):
         text = f"The cluster runs version {version}. The stack needs to know that to create RabbitMQ users."
         yield failed_finding(subject, text, {key: version})
     elif image and not version and not stack.has_setting(key):
@@ -229,14 +229,14 @@ def check_postgres(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     operator = find_deployment(cluster, "cloudnative-pg")
     is_of_others = POSTGRES not in required_manifest_keys(stack) or is_foreign_crd(stack, cluster, _DATABASES)
     version = find_cloudnative_pg_version(operator) if operator and is_of_others else ""
-    if () < parse_major_minor(version) < _OLDEST_CLOUDNATIVE_PG:
-        oldest = ".".join(map(str, _OLDEST_CLOUDNATIVE_PG))
+    if () < parse_version(version) < _OLDEST_CLOUDNATIVE_PG:
+        oldest = format_version(_OLDEST_CLOUDNATIVE_PG)
         text = (
             f"The cluster runs version {version}, which has no quorum-based failover. Upgrade it to {oldest} or later."
         )
         yield failed_finding(subject, text)
     elif POSTGRES not in required_manifest_keys(stack):
-        if parse_major_minor(version) >= _CLOUDNATIVE_PG_WITHOUT_BARMAN and stack.has_setting("backupUrl"):
+        if parse_version(version) >= _CLOUDNATIVE_PG_WITHOUT_BARMAN and stack.has_setting("backupUrl"):
             text = f"Version {version} may lack barmanObjectStore, which the backups need. Check its release notes."
             yield warning_finding("backups", text)
         if stack.is_eco2:
@@ -268,9 +268,9 @@ def check_add_ons(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     if "keda" in scaling:
         keda = find_deployment(cluster, "keda-operator")
         version = labels_of(keda).get("app.kubernetes.io/version", "") if keda else ""
-        if () < parse_major_minor(version) < _OLDEST_KEDA:
+        if () < parse_version(version) < _OLDEST_KEDA:
             yield failed_finding(
-                "keda", f"The cluster runs KEDA {version}. Install {'.'.join(map(str, _OLDEST_KEDA))} or later."
+                "keda", f"The cluster runs KEDA {version}. Install {format_version(_OLDEST_KEDA)} or later."
             )
         else:
             yield _check_operator_namespace(stack, "keda", keda, "kedaNamespace")

@@ -1,6 +1,5 @@
 """Checks the local tools, the kube context, and the user's permissions in the cluster."""
 
-import re
 import shutil
 import sys
 from collections.abc import Iterator
@@ -13,17 +12,12 @@ from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError, MissingContext
 from eco2._project import requirements
 from eco2._project.stack_file import read_stack_file
-from infra.library.engine.versions import OLDEST_PULUMI, RECOMMENDED_PULUMI, describe_old_pulumi, format_version
+from eco2._routing.versions import format_version, parse_version
+from infra.library.engine.versions import OLDEST_PULUMI, RECOMMENDED_PULUMI, describe_old_pulumi
 
 CONTEXT = "context"
 
 _CREATED = ("namespaces", "customresourcedefinitions", "clusterroles", "clusterrolebindings", "priorityclasses")
-
-
-def parse_major_minor(text: str) -> tuple[int, ...]:
-    """Returns the first two numbers of a version such as v1.33.4-eks-1a2b, or () if the text has none."""
-    match = re.search(r"(\d+)\.(\d+)", text)
-    return tuple(map(int, match.groups())) if match else ()
 
 
 def check_python(stack: Stack) -> Finding:
@@ -50,9 +44,9 @@ def check_pulumi() -> Finding:
         version = call_program("pulumi", "version", environment={"PULUMI_SKIP_UPDATE_CHECK": "true"}).strip()
     except ProgramError as error:
         return failed_finding("pulumi", str(error))
-    if () < parse_major_minor(version) < OLDEST_PULUMI:
+    if () < parse_version(version) < OLDEST_PULUMI:
         return failed_finding("pulumi", f"Pulumi is {version}. Install {format_version(RECOMMENDED_PULUMI)} or later.")
-    if () < parse_major_minor(version) < RECOMMENDED_PULUMI:
+    if () < parse_version(version) < RECOMMENDED_PULUMI:
         return warning_finding("pulumi", f"Pulumi is {version}. {describe_old_pulumi()}")
     return ok_finding("pulumi", f"Pulumi is {version}.")
 

@@ -12,8 +12,9 @@ from eco2._cli.preview import pods
 from eco2._cli.preview.differences import format_value, get_value_at_path, is_unknown
 from eco2._cli.preview.report import Report, Section
 from eco2._engine.events import Json, Step
+from eco2._routing.quantities import parse_quantity
+from eco2._routing.versions import parse_version
 from infra.library.kubernetes.volumes import CLAIM_SPECS, REQUESTED
-from policies.quantities import parse_quantity
 
 _ANNOTATION = f'metadata.annotations["{REQUESTED}"]'
 """The components request a volume's size here, because a claim template cannot change."""
@@ -30,9 +31,7 @@ def _rank_quantity(value: object) -> _Rank:
 
 def _rank_version(version_or_image: object, parts: int = 2) -> _Rank:
     tag = pods.get_name_and_tag(version_or_image).rpartition(":")[2]
-    version = re.match(r"v?(\d+(?:\.\d+)*)", tag)
-    numbers = tuple(map(int, version[1].split("."))) if version else ()
-    return numbers[:parts] if len(numbers) >= parts else ()
+    return parse_version(tag, parts)
 
 
 def _rank_all_numbers(version: object) -> _Rank:

@@ -8,7 +8,7 @@ from typing import Any
 import yaml
 
 from eco2._base.errors import CliError
-from infra.library.kubernetes.libyaml import SafeDumper
+from eco2._libyaml import SafeDumper
 
 LISTING = ".rendered"
 """This file lists the rendered files, so that the next run knows which ones it may change."""

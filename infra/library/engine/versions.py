@@ -2,15 +2,13 @@
 
 from functools import cache
 
+from eco2._routing.versions import format_version, parse_version
+
 OLDEST_PULUMI = (3, 187)
 """Older versions reject a Pulumi.yaml that declares settings of the type ``object``."""
 RECOMMENDED_PULUMI = (3, 238)
 """Older versions only warn when a hook fails after an update."""
 _FIRST_PROVIDER_WITH_UPSERT_OPTION = (4, 29)
-
-
-def format_version(version: tuple[int, ...]) -> str:
-    return ".".join(map(str, version))
 
 
 def describe_old_pulumi() -> str:
@@ -38,4 +36,4 @@ def provider_always_upserts() -> bool:
     """Whether the Kubernetes plugin has no option to refuse existing objects. Its version is that of its SDK."""
     from importlib.metadata import version
 
-    return tuple(map(int, version("pulumi-kubernetes").split(".")[:2])) < _FIRST_PROVIDER_WITH_UPSERT_OPTION
+    return parse_version(version("pulumi-kubernetes")) < _FIRST_PROVIDER_WITH_UPSERT_OPTION

@@ -10,8 +10,9 @@ from typing import Any
 import pulumi
 import yaml
 
+from eco2._libyaml import SafeLoader
+
 from .default_manifests import list_former_urls
-from .libyaml import SafeLoader
 
 MAX_BYTES = 8 * 1024 * 1024
 """The largest manifest here has 4.6 MB."""

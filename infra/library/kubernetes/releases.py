@@ -5,10 +5,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .manifests import KubernetesObject, Manifest, ManifestError
+from eco2._routing.versions import Version, format_version, image_tag, parse_version
 
-Version = tuple[int, ...]
-"""The major and the minor version. Empty: unknown."""
+from .manifests import KubernetesObject, Manifest, ManifestError
 
 WEBHOOK_PORT = 9443
 WEBHOOK_PORT_NAME = "webhook-server"
@@ -44,32 +43,21 @@ class OperatorRelease:
     """An operator as the stack installs it."""
 
     version: Version
+    """The major and the minor version, or () if they are unknown."""
     metrics: MetricsEndpoint
     webhook_port: int | None = None
     """None: the manifest has no webhooks."""
 
 
-def image_version(image: str) -> Version:
-    """Returns the version with which the image's tag begins."""
-    return parse_version(image.partition("@")[0].rpartition("/")[2].partition(":")[2])
-
-
 def full_image_version(image: str) -> str:
     """Returns the version, such as ``1.20.1``, with which the image's tag begins, or an empty string."""
-    match = re.search(r":v?(\d+\.\d+\.\d+)[^/]*$", image.partition("@")[0])
-    return match[1] if match else ""
+    return format_version(parse_version(image_tag(image), parts=3))
 
 
 def read_manifest_version(manifest: Manifest) -> str:
     """Returns the version of the manifest's image, or "". It skips the slow YAML parser. Raises ``ManifestError``."""
     image = re.search(rb"(?m)^[ -]+image: (\S+:\S+)", manifest.verified())
     return full_image_version(image[1].decode()) if image else ""
-
-
-def parse_version(text: str) -> Version:
-    """Returns the version with which a text such as ``1.20.1`` or ``v1.20.1-debian`` begins."""
-    match = re.match(r"v?(\d+)\.(\d+)", text)
-    return tuple(map(int, match.groups())) if match else ()
 
 
 def parse_release(key: str, objects: Sequence[KubernetesObject], *, with_cert_manager: bool) -> OperatorRelease:
@@ -84,7 +72,7 @@ def parse_release(key: str, objects: Sequence[KubernetesObject], *, with_cert_ma
     certificate = _find_metrics_certificate(objects, pods[0]) if is_secure and with_cert_manager else None
     has_webhooks = any(obj["kind"] in WEBHOOK_CONFIGURATIONS for obj in objects)
     return OperatorRelease(
-        version=image_version(container["image"]),
+        version=parse_version(image_tag(container["image"])),
         metrics=MetricsEndpoint(port=port, is_secure=is_secure, certificate=certificate),
         webhook_port=_list_named_ports(container).get(WEBHOOK_PORT_NAME, WEBHOOK_PORT) if has_webhooks else None,
     )

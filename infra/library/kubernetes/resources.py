@@ -1,11 +1,12 @@
 """CPU and memory of a container, as Kubernetes quantities."""
 
-import re
 from dataclasses import dataclass, fields
 from typing import Protocol
 
 import pulumi
 from pulumi_kubernetes.core.v1 import ResourceRequirementsArgs
+
+from eco2._routing.quantities import parse_quantity
 
 from ..engine.errors import SettingsError
 from ..engine.inputs import accepts_inputs, when_known
@@ -16,20 +17,6 @@ DISK_LIMIT = "2Gi"
 """The limit on a container's local disk use, including logs but not persistent volumes. It is twice TMP_SIZE in
 workload.py. A pod that exceeds it is evicted before the node's disk fills up.
 """
-
-QUANTITY_SUFFIXES = {
-    "": 1.0,
-    "m": 1e-3,
-    "k": 1e3,
-    "M": 1e6,
-    "G": 1e9,
-    "T": 1e12,
-    "Ki": 2.0**10,
-    "Mi": 2.0**20,
-    "Gi": 2.0**30,
-    "Ti": 2.0**40,
-}
-QUANTITY = re.compile(r"(\d+(?:\.\d+)?)([a-zA-Z]*)")
 
 
 def quantity(name: str, value: str) -> float:
@@ -44,10 +31,10 @@ check_quantity = when_known(quantity)
 
 def amount(quantity: str) -> float:
     """Converts a quantity to cores or bytes. Raises ``ValueError`` if it is malformed."""
-    match = QUANTITY.fullmatch(quantity)
-    if match is None or match[2] not in QUANTITY_SUFFIXES:
+    number = parse_quantity(quantity)
+    if number is None:
         raise ValueError(f"{quantity!r} is not a Kubernetes quantity. Use 500m or 2 for CPU, 512Mi or 1Gi for memory.")
-    return float(match[1]) * QUANTITY_SUFFIXES[match[2]]
+    return number
 
 
 @accepts_inputs

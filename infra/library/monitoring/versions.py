@@ -3,7 +3,7 @@
 A stack keeps its pinned image when the default moves, and an old image does not start with a newer version's flags.
 """
 
-import re
+from eco2._routing.versions import format_version, image_tag, parse_version
 
 ASSUMED_PROMETHEUS = "3.13.4"
 ASSUMED_ALERTMANAGER = "0.28.1"
@@ -12,5 +12,6 @@ ASSUMED_ALERTMANAGER = "0.28.1"
 
 def choose_version(configured: str, image: str, assumed: str) -> str:
     """Returns ``spec.version``. It trusts only a tag that starts like the official ones, such as ``v3.13.7``."""
-    tag = re.search(r":v(\d+\.\d+\.\d+)", image)
-    return f"v{configured or (tag[1] if tag else assumed)}"
+    tag = image_tag(image)
+    tagged = format_version(parse_version(tag, parts=3)) if tag.startswith("v") else ""
+    return f"v{configured or tagged or assumed}"

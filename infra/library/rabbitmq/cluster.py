@@ -7,6 +7,8 @@ import pulumi
 from pulumi_kubernetes.core.v1 import AffinityArgs, ProbeArgs, TCPSocketActionArgs
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
+from eco2._routing.versions import rabbitmq_image_version
+
 from ..engine.checks import at_least, check_certificates
 from ..engine.errors import SettingsError
 from ..engine.inputs import InputList, accepts_inputs, derive, is_plain, merge_maps, reshape, validated, when_known
@@ -24,7 +26,7 @@ from .allowed_namespaces import ANNOTATION
 from .config_file import format_config
 from .objects import RabbitmqObject
 from .route_refresh import build_timer_variables
-from .versions import find_rolling_upgrade_risk, find_upgrade_problem, image_version
+from .versions import find_rolling_upgrade_risk, find_upgrade_problem
 
 COMPONENT = "rabbitmq"
 """The label ``app.kubernetes.io/component`` that the operator gives the brokers' pods."""
@@ -195,7 +197,7 @@ class Broker(pulumi.ComponentResource):
 
 def _startup_probe(image: str) -> dict[str, str]:
     """From 2.22 on, the cluster operator's default startup probe needs an endpoint that RabbitMQ 4.2.4 added."""
-    version = image_version(image)
+    version = rabbitmq_image_version(image)
     is_older = version is not None and version < (4, 2, 4)[: len(version)]
     return {"rabbitmq.com/legacy-startup-probe": "true"} if is_older else {}
 
@@ -216,7 +218,7 @@ def check_update(old: Inputs, new: Inputs) -> None:
 
 @when_known
 def _check_images(old: str, new: str) -> None:
-    versions = (image_version(old), image_version(new))
+    versions = (rabbitmq_image_version(old), rabbitmq_image_version(new))
     if refusal := find_upgrade_problem(*versions):
         raise SettingsError(f"rabbitmqImage {new!r} is refused. {refusal} See docs/how-to/upgrade.md.")
     if risk := find_rolling_upgrade_risk(*versions):

@@ -6,6 +6,8 @@ from itertools import chain, count
 import pulumi
 from pulumi_kubernetes.networking.v1 import NetworkPolicy
 
+from eco2._routing.versions import parse_version
+
 from ..engine.checks import as_tuple, check_certificates, check_name, without_mark
 from ..engine.errors import SettingsError
 from ..engine.inputs import InputList, accepts_inputs, derive, is_plain, validated, when_known
@@ -24,7 +26,6 @@ from ..kubernetes.network import Network, NetworkArgs, policy_spec
 from ..kubernetes.operators import Operator, OperatorArgs, cluster_operator_args, topology_operator_args
 from ..kubernetes.production import warn_if_unmonitored
 from ..kubernetes.providers import has_operators, install_once, on_cluster_of, provider_of
-from ..kubernetes.releases import parse_version
 from ..kubernetes.resources import Resources
 from ..monitoring.brokers import BROKER_METRICS_PORT, watch_brokers
 from ..settings.cluster import cluster_from_config

@@ -6,9 +6,11 @@ from typing import Any
 
 import pulumi
 
+from eco2._routing.versions import Version
+
 from ..kubernetes import operators as manifests
 from ..kubernetes.cluster import Operators
-from ..kubernetes.releases import WEBHOOK_PORT, MetricsEndpoint, OperatorRelease, Version
+from ..kubernetes.releases import WEBHOOK_PORT, MetricsEndpoint, OperatorRelease
 
 _CALLS_BROKERS_AFTER = (2, 16)
 _NEEDS_PASSWORDS_FROM = (1, 20)

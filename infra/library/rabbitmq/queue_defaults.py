@@ -10,6 +10,7 @@ from dataclasses import replace
 import pulumi
 
 from eco2._routing.series import NEWEST
+from eco2._routing.versions import Version
 
 from ..engine.checks import check_integer, check_strings, check_type, parse_duration
 from ..engine.errors import SettingsError, warn_once
@@ -19,7 +20,6 @@ from .dead_letters import QUORUM_LIMITS, SIZE_LIMIT, UNLIMITED_DELIVERIES, dead_
 from .definitions import Binding, Definitions, Exchange, Policy, Queue, exactly
 from .model import QUEUE_TARGETS, find_policy, is_for_one_name, list_policy_targets
 from .redelivery import build_redelivery_keys, check_redelivery_delay, to_milliseconds
-from .versions import Version
 
 _PRIORITY = 100
 """In a shared vhost, a queue's own policy must win against the broad policies of others."""

@@ -2,11 +2,12 @@
 
 import pulumi
 
+from eco2._routing.versions import Version
+
 from ..engine.checks import parse_duration
 from ..engine.errors import SettingsError, warn_once
 from ..engine.inputs import derive, when_known
 from .definitions import Queue
-from .versions import Version
 
 _FIRST_SERIES = (4, 3)
 _MAX_BACKOFF_FACTOR = 10

@@ -20,7 +20,7 @@ from eco2._routing.files import InputError
 from eco2._routing.mistakes import describe_mistakes, list_mistakes
 from eco2._routing.placeholders import has_placeholder
 from eco2._routing.series import NEWEST, PERMIT_KEYS, TRANSIENT_QUEUES, to_series
-from eco2._routing.versions import image_version
+from eco2._routing.versions import rabbitmq_image_version
 from eco2._routing.vhost import VhostModel
 
 from ..engine.checks import check_strings
@@ -144,7 +144,7 @@ class RoutingCheck:
         loads_definitions = not is_known(config) or "definitions" in config
         return replace(
             vhost,
-            series=to_series(image_version(image)) if is_known(image) else None,
+            series=to_series(rabbitmq_image_version(image)) if is_known(image) else None,
             plugins=plugins if is_plain(plugins) and not has_placeholder(plugins) else None,
             permits=vhost.permits if has_own_permits else {TRANSIENT_QUEUES: True},
             external=["*"] if loads_definitions else vhost.external,

@@ -1,12 +1,11 @@
 """Checks which RabbitMQ versions are supported, and which upgrades are safe. See docs/how-to/upgrade.md.
 
-`make run` uses this module, so it may import only the standard library.
+`make run` uses this module, so it may import no third-party package.
 """
 
 from datetime import date
 
-from eco2._routing.versions import Version as Version
-from eco2._routing.versions import image_version as image_version
+from eco2._routing.versions import Version, format_version
 
 NEWEST_SERIES = "4.3"
 NEWEST_IMAGE = f"rabbitmq:{NEWEST_SERIES}.8-management"
@@ -33,7 +32,7 @@ def find_upgrade_problem(old: Version | None, new: Version | None) -> str:
         return ""
     if new in _RULED_OUT:
         return (
-            f"RabbitMQ {_format_version(new)} reports a queue's length only to users who may also delete the "
+            f"RabbitMQ {format_version(new)} reports a queue's length only to users who may also delete the "
             f"queue, so dead letters could not be listed or retried. Use {_RULED_OUT[new]} or later."
         )
     if old is None:
@@ -42,13 +41,13 @@ def find_upgrade_problem(old: Version | None, new: Version | None) -> str:
     after = new[:2]
     if after < before:
         return (
-            f"RabbitMQ cannot go back from {_format_version(before)} to {_format_version(after)}: "
-            f"the older version does not open the newer one's data. Keep an image of {_format_version(before)}."
+            f"RabbitMQ cannot go back from {format_version(before)} to {format_version(after)}: "
+            f"the older version does not open the newer one's data. Keep an image of {format_version(before)}."
         )
     if stop := next((series for series in _STOPS if before < series < after), None):
         return (
-            f"RabbitMQ cannot go from {_format_version(before)} to {_format_version(after)} in one step. "
-            f"Update to the newest {_format_version(stop)}.x first, "
+            f"RabbitMQ cannot go from {format_version(before)} to {format_version(after)} in one step. "
+            f"Update to the newest {format_version(stop)}.x first, "
             "and continue when all its feature flags are enabled."
         )
     return ""
@@ -59,10 +58,6 @@ def find_rolling_upgrade_risk(old: Version | None, new: Version | None) -> str:
     if old is None or new is None or old >= _BEFORE_ERLANG_CHANGE or new[:2] <= _BEFORE_ERLANG_CHANGE[:2]:
         return ""
     return (
-        f"A rolling upgrade from RabbitMQ {_format_version(old)} to {_format_version(new)} may fail, because their "
-        f"Erlang versions differ. Update to {_format_version(_BEFORE_ERLANG_CHANGE)} or a later patch release first."
+        f"A rolling upgrade from RabbitMQ {format_version(old)} to {format_version(new)} may fail, because their "
+        f"Erlang versions differ. Update to {format_version(_BEFORE_ERLANG_CHANGE)} or a later patch release first."
     )
-
-
-def _format_version(version: Version) -> str:
-    return ".".join(map(str, version))

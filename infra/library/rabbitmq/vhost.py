@@ -7,6 +7,7 @@ from typing import Any
 import pulumi
 
 from eco2._routing.mistakes import describe_mistakes
+from eco2._routing.versions import Version, rabbitmq_image_version
 
 from ..engine.checks import check_integer, check_labels, check_name, check_strings, check_type, one_of
 from ..engine.errors import SettingsError, warn_once
@@ -27,7 +28,6 @@ from .queue_defaults import check_short_form, expand_queues, retry_queue
 from .routing_check import parse_accepted
 from .shared_topology import SharedTopology
 from .topology import TopologyArgs
-from .versions import Version, image_version
 from .watched_queues import select_watched_queues
 
 _TYPE = "eco2:rabbitmq:Vhost"
@@ -260,7 +260,9 @@ class Vhost(pulumi.ComponentResource):
 def _find_version(broker: RabbitMQ) -> Version | None:
     """Returns None for an existing broker, and for an image that is an Output or has no version in its tag."""
     image = broker.cluster.images.rabbitmq
-    return image_version(image) if isinstance(image, str) and not isinstance(broker, ExistingRabbitMQ) else None
+    if isinstance(broker, ExistingRabbitMQ) or not isinstance(image, str):
+        return None
+    return rabbitmq_image_version(image)
 
 
 def _build_vhost_spec(default_queue_type: str, tags: Sequence[str]) -> dict[str, Any]:

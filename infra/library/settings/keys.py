@@ -9,9 +9,10 @@ import pulumi
 import yaml
 from pulumi.runtime.config import is_config_secret
 
+from eco2._libyaml import SafeLoader
+
 from ..engine.checks import Check
 from ..engine.errors import SettingsError
-from ..kubernetes.libyaml import SafeLoader
 
 CONFIG_NAMESPACE = "eco2"
 

@@ -13,9 +13,10 @@ from typing import Any
 import pulumi
 import yaml
 
+from eco2._libyaml import SafeLoader
+
 from ..engine.errors import SettingsError
 from ..engine.rollback import REPLACED_IMAGES, ROLLED_BACK_AT, ROLLED_BACK_TO
-from ..kubernetes.libyaml import SafeLoader
 from ..kubernetes.manifests import find_project_root
 from .keys import declarations
 

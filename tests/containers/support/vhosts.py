@@ -9,7 +9,7 @@ from urllib.parse import quote
 import httpx
 from eco2 import Cluster, RabbitMQ
 
-from eco2._routing.versions import parse_version
+from eco2._routing.versions import parse_rabbitmq_version
 from tests.common.clients import Broker, Json, wait_for
 from tests.common.recording import Recording, record
 
@@ -25,7 +25,7 @@ class LiveVhost(Broker):
 
     @property
     def can_delay(self) -> bool:
-        return parse_version(self.version) >= (4, 3)
+        return parse_rabbitmq_version(self.version) >= (4, 3)
 
     def deploy(self, program: Callable[[RabbitMQ], object], prometheus_namespace: str = "") -> Recording:
         """Runs the program for a broker of this version, and creates its topology and clients in this vhost."""

@@ -4,9 +4,10 @@ import random
 
 import pytest
 
+from eco2._routing.versions import rabbitmq_image_version
 from infra.library.engine.errors import SettingsError
 from infra.library.rabbitmq.cluster import check_update
-from infra.library.rabbitmq.versions import find_upgrade_problem, image_version
+from infra.library.rabbitmq.versions import find_upgrade_problem
 from tests.common.recording import Recording
 from tests.common.stacks import run_stack
 
@@ -31,7 +32,9 @@ def update(old: str, new: str) -> None:
     ],
 )
 def test_supported_or_unknown_upgrade_is_allowed(old: str, new: str) -> None:
-    assert find_upgrade_problem(image_version(f"rabbitmq{old}"), image_version(f"rabbitmq{new}")) == ""
+    assert (
+        find_upgrade_problem(rabbitmq_image_version(f"rabbitmq{old}"), rabbitmq_image_version(f"rabbitmq{new}")) == ""
+    )
     update(old, new)
 
 
@@ -85,9 +88,12 @@ def test_version_is_parsed_from_image_tag() -> None:
         name = rng.choice(["rabbitmq", "registry.example:5000/4.1/rabbitmq", "localhost/eco2/rabbitmq"])
         suffix = rng.choice(["", "-management", "-debian-12.4", "-0123ab"])
         digest = rng.choice(["", DIGEST])
-        assert image_version(f"{name}:{'.'.join(map(str, version))}{suffix}{digest}") == version
-        assert image_version(f"{name}{digest}") is None
-        assert image_version(f"{name}:{rng.choice(['management', '4', '2026.12.1', '1.4.0', '4.2x'])}{digest}") is None
+        assert rabbitmq_image_version(f"{name}:{'.'.join(map(str, version))}{suffix}{digest}") == version
+        assert rabbitmq_image_version(f"{name}{digest}") is None
+        assert (
+            rabbitmq_image_version(f"{name}:{rng.choice(['management', '4', '2026.12.1', '1.4.0', '4.2x'])}{digest}")
+            is None
+        )
 
 
 @pytest.mark.parametrize("replicas", [1, 3])
