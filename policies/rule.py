@@ -63,7 +63,7 @@ class Rule:
     level: EnforcementLevel
     is_convention: bool
     """A convention of Eco² applies only to the resources of Eco²'s components."""
-    is_style: bool = False
+    is_style: bool
     """A rule of Eco²'s queue style applies only to the topologies that Eco² designs, and to vhosts that opt in."""
     stack_check: Callable[..., Violations] | None
     """The part of a resource rule that needs the whole stack."""

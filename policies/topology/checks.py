@@ -20,7 +20,7 @@ _Topologies = Collection[DeclaredVhost] | None
 """Replaces the stack's own vhosts, for example to check them with another series."""
 
 
-def find_problems(stack: Stack, topologies: _Topologies = None) -> Problems:
+def find_problems(stack: Stack, topologies: Collection[DeclaredVhost]) -> Problems:
     for check in (find_refusals, find_duplicates, find_ignored, find_losses, find_loops):
         yield from check(stack, topologies)
 

@@ -3,7 +3,7 @@
 from typing import Any
 
 from policies.resources import Resource
-from policies.rules.queues import DEAD
+from policies.topology.style import DEAD
 from tests.common.policies.pack import kubernetes
 
 DEAD_WORK = f"{DEAD}work"

@@ -32,7 +32,7 @@ from eco2 import (
 )
 
 from policies.resources import Resource, Stack
-from policies.rules.queues import DEAD
+from policies.topology.style import DEAD
 from tests.certificates import Authority
 from tests.common.policies.pack import as_stack, changed, messages, violations_by_rule
 from tests.common.recording import record

@@ -6,7 +6,8 @@ import pytest
 
 from policies.celery_apps import TASKS
 from policies.resources import UNKNOWN, Resource, Stack
-from policies.rules.queues import ARCHIVE, DELAY, MILLISECONDS_A_DAY
+from policies.rules.queues import MILLISECONDS_A_DAY
+from policies.topology.style import ARCHIVE, DELAY
 from tests.common.policies.pack import Case, changed, kubernetes, messages, reports, rule
 from tests.common.policies.queues import DEAD_WORK, binding, exchange, queue
 from tests.common.policies.topologies import plain, within
