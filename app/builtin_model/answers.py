@@ -43,5 +43,4 @@ def build_disposal_answer(question: Question) -> dict[str, Any]:
     advice = advice_for_scan(rule, seen.minor_category, guesses=question.guesses, language=language)
     name = ITEMS[advice.item].name if advice.item else RULES[rule].name
     reply = write_builtin_reply(name, language, is_item=bool(advice.item), has_question=bool(question.user_input))
-    # Only the workers of earlier releases read the steps, during an update.
-    return {"disposal_steps": advice.disposal_steps, "insufficiencies": [], "user_answer": reply}
+    return {"insufficiencies": [], "user_answer": reply}

@@ -4,7 +4,7 @@ import json
 import threading
 import time
 from collections.abc import Callable
-from datetime import UTC, datetime
+from datetime import UTC
 from typing import Any
 
 import grpc
@@ -187,6 +187,5 @@ def read_reward(answer: character_pb2.GrantRewardResponse) -> Reward:
         status=status,
         character=None if status is RewardStatus.NONE else read_character(answer.character),
         catalogue_version=answer.catalogue_version,
-        # Earlier releases do not send this field.
-        decided_at=answer.decided_at.ToDatetime(UTC) if answer.HasField("decided_at") else datetime.now(UTC),
+        decided_at=answer.decided_at.ToDatetime(UTC),
     )

@@ -56,7 +56,6 @@ _ONE_ARGUMENT_TASKS = (
     topology.WEBHOOK_TASK,
     topology.REPLAY_TASK,
 )
-"""Workers up to version 0.3.0 also run these tasks, and dead-letter a message that has other arguments."""
 
 
 def check_call(
@@ -66,10 +65,7 @@ def check_call(
     route = _resolve_route(str(name), options, registered)
     has_other_arguments = kwargs or (args and not (isinstance(args, list | tuple) and len(args) == 1))
     if has_other_arguments and route in _ONE_ARGUMENT_TASKS:
-        raise Unsupported(
-            f"{route.name} takes one positional argument or none, and no keyword arguments, "
-            "because workers of earlier releases reject other calls."
-        )
+        raise Unsupported(f"{route.name} takes one positional argument or none, and no keyword arguments.")
     check_options(route, options)
     if reserved := sorted(_CELERY_HEADERS.intersection(options.get("headers") or ())):
         raise Unsupported(f"The header {reserved[0]!r} belongs to Celery's protocol, and cannot be set.")

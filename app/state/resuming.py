@@ -26,7 +26,7 @@ class ResumeResult(StrEnum):
 
     RESUMED = "resumed"
     MOVED = "moved"
-    """The scan's message has shown up since, or may be waiting for an earlier release's worker."""
+    """The scan's message has shown up since."""
     EXHAUSTED = "exhausted"
     """The scan was already resumed ``MAX_RESUMPTIONS`` times."""
 

@@ -5,8 +5,6 @@ import { language } from "/web/texts.js";
 const SEND_TIMEOUT_MS = 60_000;
 const STATUS_TIMEOUT_MS = 4_000;
 const READ_TIMEOUT_MS = 10_000;
-const IN_PROGRESS_TRIES = 5;
-const IN_PROGRESS_MS = 1_000;
 const MAX_MATCHES = 100;
 
 /**
@@ -37,15 +35,7 @@ export async function send({ photo, question, user, key }) {
   body.append("image", blobOf(photo), "photo");
   if (question) body.append("user_input", question);
   const headers = { ...headersOf(user), "Idempotency-Key": key };
-  for (let tries = 1; ; tries += 1) {
-    try {
-      return (await ask("/classify/async", SEND_TIMEOUT_MS, { method: "POST", headers, body })).task_id;
-    } catch (failure) {
-      // 409: an earlier try of this submission is still being accepted.
-      if (failure.status !== 409 || tries >= IN_PROGRESS_TRIES) throw failure;
-    }
-    await pause(IN_PROGRESS_MS);
-  }
+  return (await ask("/classify/async", SEND_TIMEOUT_MS, { method: "POST", headers, body })).task_id;
 }
 
 /** Returns a scan's status in the page's language. Throws `Failure`, of the kind "expired" if the scan is unknown. */
@@ -117,7 +107,6 @@ function abortAfter(ms) {
 }
 
 async function ask(path, timeoutMs, options = {}) {
-  // During an update, older pods ignore this header, but they would refuse a form field.
   const headers = { "Accept-Language": language, ...options.headers };
   const response = await fetch(path, { ...options, headers, signal: abortAfter(timeoutMs) }).catch(() => null);
   if (response?.status === 204) return null;
@@ -130,7 +119,6 @@ async function ask(path, timeoutMs, options = {}) {
     401: "signedOut",
     403: "signedOut",
     408: "unreachable",
-    409: "serverDown",
     413: "tooLarge",
     415: "unknownFormat",
     422: "badPhoto",

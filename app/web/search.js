@@ -48,9 +48,8 @@ async function loadMatches(query) {
   if (!query) return { categories: await loadCategories() };
   const { items, total } = await searchItems(query);
   const emergency = await loadEmergency(items[0]);
-  // During an update, older pods send neither `exact` nor `total`.
-  const matches = items.filter(({ exact = true }) => exact).map((match) => ({ ...match, alias: match.name }));
-  const similar = items.filter(({ exact = true }) => !exact).map((match) => ({ ...match, guess: query }));
+  const matches = items.filter(({ exact }) => exact).map((match) => ({ ...match, alias: match.name }));
+  const similar = items.filter(({ exact }) => !exact).map((match) => ({ ...match, guess: query }));
   if (matches.length === 0) {
     const summary = similar.length > 0 ? texts.search.inexact : texts.search.none;
     return { emergency, summary, similar, categories: await loadCategories() };

@@ -240,14 +240,12 @@ def test_scan_fails_when_its_fourth_message_is_lost(stores):
     assert (stores.read(task_id).status, stores.list_webhook_codes()) == ("failed", ["undeliverable"])
 
 
-@pytest.mark.parametrize(("is_reported", "status"), [(True, "failed"), (False, "processing")])
-def test_waiting_scan_is_given_up_only_if_its_worker_reports_waits(stores, is_reported, status):
+def test_waiting_scan_fails_when_its_fourth_message_is_lost(stores):
     task_id = stores.accept(interruptions=1)
-    if is_reported:
-        stores.resuming.report_absences({ScanMessage(task_id, 1): 0})
+    stores.resuming.report_absences({ScanMessage(task_id, 1): 0})
     for _ in range(4):
         stores.search()
-    assert (stores.read(task_id).status, stores.redis.xlen(OUTBOX)) == (status, 0)
+    assert (stores.read(task_id).status, stores.redis.xlen(OUTBOX)) == ("failed", 0)
 
 
 @pytest.mark.parametrize(("interruptions", "code"), [(0, "waited_too_long"), (1, "model_unavailable")])

@@ -8,8 +8,7 @@ if redis.call('EXISTS', task) == 1 then
   return id
 end
 local first, its_digest = (idempotency and redis.call('GET', idempotency) or ''):match('^(%S+) (%S+)')
--- An earlier release writes "claim" here while it reads a request.
-if first and first ~= 'claim' then
+if first then
   return its_digest == args.digest and first or 'key reused'
 end
 local refusal, ended = limit_reached()

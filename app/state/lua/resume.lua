@@ -8,9 +8,7 @@ if position ~= args.position or since ~= args.since_ms then
   return 'moved'
 end
 if tonumber(redis.call('HGET', task, 'resumptions') or 0) >= args.limit then
-  -- Workers before 0.6.0 report no waits, so their scans may only seem to be lost. These end when they are overdue.
-  local waiting, due = unpack(redis.call('HMGET', task, 'waiting', due_field(position)))
-  return waiting and not due and 'moved' or 'exhausted'
+  return 'exhausted'
 end
 redis.call('HINCRBY', task, 'resumptions', 1)
 redis.call('HSET', task, 'moved_at', now_ms())

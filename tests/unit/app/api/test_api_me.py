@@ -19,10 +19,9 @@ def test_me_requires_user_id(api: Api, method: str) -> None:
     assert api.client.request(method, "/me").status_code == 400
 
 
-@pytest.mark.parametrize("code", [grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.UNIMPLEMENTED])
 @pytest.mark.parametrize("method", ["GET", "DELETE"])
-def test_character_outage_returns_503(api: Api, method: str, code: grpc.StatusCode) -> None:
-    """An earlier release of Character does not implement the call."""
+def test_character_outage_returns_503(api: Api, method: str) -> None:
+    code = grpc.StatusCode.UNAVAILABLE
     api.users.fault = grpc.aio.AioRpcError(code, grpc.aio.Metadata(), grpc.aio.Metadata(), details="away")
     response = api.client.request(method, "/me", headers={"X-User-ID": "u1"})
     assert (response.status_code, response.json()["type"]) == (503, "urn:eco2:problem:character-unavailable")

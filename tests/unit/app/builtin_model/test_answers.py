@@ -10,7 +10,6 @@ from app.builtin_model.items import ITEM_PROMPTS, NO_WASTE_PROMPTS, PROMPTS, TEX
 from app.builtin_model.recognition import Recognition, classify_vector, load_prompt_vectors
 from app.rules.catalogue import ITEMS, LANGUAGES, RULES
 from app.steps.forms import DisposalAnswer, WasteClassification
-from tests.common.advice import advice_for_item
 
 METAL = "재활용폐기물_금속류"
 VISIBLE = {item.id: item for item in ITEMS.values() if item.prior != "never"}
@@ -54,17 +53,16 @@ def test_prompts_are_unique():
 def test_answers_survive_worker_validation_unchanged(language):
     for rule, item in [*((item.rule, item.id) for item in ITEMS.values()), *((rule, None) for rule in RULES)]:
         answer = disposal_answer(rule, item, user_input="어떻게 버려요?", language=language)
-        assert DisposalAnswer(**answer).model_dump().items() <= answer.items()
+        assert DisposalAnswer(**answer).model_dump() == answer
 
 
 @pytest.mark.parametrize(
-    ("asked", "language", "opening"),
-    [({}, "ko", "사진 속 물건은 ‘음료캔’ 같아요."), ({"language": "en"}, "en", "This looks like a drink can.")],
+    ("asked", "opening"),
+    [({}, "사진 속 물건은 ‘음료캔’ 같아요."), ({"language": "en"}, "This looks like a drink can.")],
 )
-def test_answer_language_defaults_to_korean(asked, language, opening):
+def test_answer_language_defaults_to_korean(asked, opening):
     answer = disposal_answer(METAL, "drink-can", **asked)
     assert answer["user_answer"].startswith(opening)
-    assert answer["disposal_steps"] == advice_for_item("drink-can", language).disposal_steps
 
 
 def test_ambiguous_items_of_same_rule_become_guesses(classify_between):

@@ -393,8 +393,3 @@ def test_unknown_reward_status_raises() -> None:
     assert unknown.status == character_pb2.REWARD_STATUS_UNSPECIFIED
     with pytest.raises(CharacterUnavailable):
         read_reward(unknown)
-
-
-def test_response_without_a_time_is_dated_now() -> None:
-    before = datetime.now(UTC)
-    assert read_reward(character_pb2.GrantRewardResponse(status="NONE")).decided_at >= before
