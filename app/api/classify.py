@@ -13,10 +13,11 @@ from pydantic import BaseModel, Field
 
 from app.api.language import AcceptLanguage, negotiate_language
 from app.api.metrics import ACCEPTED, POST_ROUTE
-from app.api.problems import Problem, error_responses, overloaded_error
+from app.api.problems import error_responses, overloaded_error
 from app.api.services import Services, ServicesOfApp
 from app.api.uploads import DOCUMENTED_BODY
 from app.domain.languages import Language
+from app.domain.problem import Problem
 from app.domain.users import UserIdOfHeader
 from app.runtime.logs import current_task_id
 from app.state.scans import KeyReused, OutboxFull, TooManyOpenScans, TooManyScansPerDay, UserLimits

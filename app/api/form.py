@@ -14,7 +14,7 @@ from python_multipart.exceptions import FormParserError
 from python_multipart.multipart import DEFAULT_MAX_HEADER_SIZE, MultipartParser, parse_options_header
 from starlette.datastructures import UploadFile
 
-from app.api.problems import Problem
+from app.domain.problem import Problem
 
 PHOTO = "image"
 TEXT = "user_input"

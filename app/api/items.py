@@ -8,8 +8,9 @@ from fastapi import APIRouter, Depends, Path, Query, Request, Response
 from pydantic import BaseModel, Field
 
 from app.api.language import LanguageOfRequest
-from app.api.problems import RETRY_SECONDS, Problem, error_responses
+from app.api.problems import RETRY_SECONDS, error_responses
 from app.api.shedding import ConcurrencyLimiter
+from app.domain.problem import Problem
 from app.rules.advice import (
     ItemAdvice,
     ItemMatch,

@@ -11,11 +11,12 @@ from pydantic import BaseModel, Field
 from app.api.classify import UserId
 from app.api.erasure import erase_user
 from app.api.language import LanguageOfRequest
-from app.api.problems import RETRY_SECONDS, Problem, error_responses
+from app.api.problems import RETRY_SECONDS, error_responses
 from app.api.services import ServicesOfApp
 from app.api.webhooks import NO_WEBHOOKS
 from app.character.client import read_character
 from app.character.translations import localize_character
+from app.domain.problem import Problem
 from app.rules.advice import get_category_name
 
 logger = logging.getLogger(__name__)

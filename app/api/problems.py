@@ -13,7 +13,7 @@ from redis.exceptions import OutOfMemoryError, RedisError
 from redis.sentinel import MasterNotFoundError
 from starlette.exceptions import HTTPException
 
-from app.domain.problem import Problem as Problem
+from app.domain.problem import Problem
 from app.state.replicas import NotReplicated
 
 logger = logging.getLogger(__name__)
@@ -63,7 +63,7 @@ def build_problem_response(problem: Problem, headers: Mapping[str, str] | None =
     return JSONResponse(document.model_dump(exclude_none=True), problem.status, all_headers, media_type=MEDIA_TYPE)
 
 
-def overloaded_error(detail: str, cause: str | None = None) -> Problem:
+def overloaded_error(detail: str, cause: str) -> Problem:
     """Returns a 429 problem. Accepted scans are unaffected, but new ones have to wait."""
     return Problem(HTTPStatus.TOO_MANY_REQUESTS, "overloaded", detail, cause, retry_after_seconds=RETRY_SECONDS)
 

@@ -13,10 +13,11 @@ from typing_extensions import TypeAliasType
 from app.api.event_stream import DOCUMENTED_EVENT, EventStream
 from app.api.hub import ScanChange, TooManyStreams
 from app.api.language import LanguageField
-from app.api.problems import RETRY_SECONDS, Problem, error_responses
+from app.api.problems import RETRY_SECONDS, error_responses
 from app.api.services import Services, ServicesOfApp
 from app.api.shedding import ConcurrencyLimiter
 from app.api.translation import translate_record
+from app.domain.problem import Problem
 from app.state.record import STAGES, Record, Status
 
 router = APIRouter()

@@ -5,7 +5,7 @@ import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 
-from app.api.problems import Problem
+from app.domain.problem import Problem
 
 WAIT_SECONDS = 4.0
 """The longest wait for a turn. It leaves a POST five seconds of the gateway's timeout for the work."""

@@ -17,9 +17,10 @@ from pydantic import BaseModel, ConfigDict, Field, TypeAdapter, ValidationError
 
 from app.api.form import CALLBACK, LANGUAGE, TEXT, invalid_form_error, read_form
 from app.api.language import FIELD_DESCRIPTION, LanguageField
-from app.api.problems import RETRY_SECONDS, Problem, overloaded_error
+from app.api.problems import RETRY_SECONDS, overloaded_error
 from app.api.shedding import WAIT_SECONDS, ConcurrencyLimiter
 from app.domain.languages import DEFAULT_LANGUAGE, LANGUAGES, Language
+from app.domain.problem import Problem
 from app.gateway.public import BODY_BYTES
 from app.gateway.replies import PHOTO_TOO_LARGE
 from app.network.addresses import AddressRefused, check_url

@@ -9,7 +9,8 @@ from http import HTTPStatus
 from starlette.types import ASGIApp, Receive, Scope, Send
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
-from app.api.problems import Problem, build_problem_response
+from app.api.problems import build_problem_response
+from app.domain.problem import Problem
 
 _ESCAPES_MAX = 2000
 """The longest search text needs 400."""

@@ -4,8 +4,8 @@ from http import HTTPStatus
 
 from redis import Redis
 
-from app.api.problems import Problem
 from app.api.relay import Relay
+from app.domain.problem import Problem
 from app.network.addresses import AddressRefused, check_receiver, read_networks
 from app.settings import WebhookSettings
 from app.state.record import WEBHOOKS

@@ -7,10 +7,10 @@ from pydantic import BaseModel
 from app import rules
 from app.builtin_model.recognition import Recognition
 from app.domain.builtin_reply import write_builtin_reply
-from app.domain.languages import DEFAULT_LANGUAGE
+from app.domain.languages import DEFAULT_LANGUAGE, Language
 from app.domain.rewards import Classification
 from app.rules.advice import Guess, advice_for_scan
-from app.rules.catalogue import ITEMS, RULES, Language
+from app.rules.catalogue import ITEMS, RULES
 
 
 class Question(BaseModel):

@@ -4,9 +4,11 @@ import json
 import signal
 import sys
 
-from app.gateway.bootstrap import Address, Gateway, build_envoy_bootstrap
+from app.gateway.bootstrap import build_envoy_bootstrap
+from app.gateway.cors import normalize_origins
+from app.gateway.fields import Address
 from app.gateway.hosts import Hosts, normalize_hosts
-from app.gateway.public import Tokens, normalize_origins
+from app.gateway.public import Gateway, Tokens
 from app.settings import GatewaySettings
 
 

@@ -2,17 +2,10 @@
 
 from urllib.parse import urlsplit
 
-from .fields import Address as Address
-from .fields import Json, build_listener, build_typed_config
-from .health import DRAIN_SECONDS as DRAIN_SECONDS
-from .health import HEALTH_PORT as HEALTH_PORT
-from .health import HEALTH_TLS_PORT as HEALTH_TLS_PORT
-from .health import LONGEST_DRAIN_SECONDS as LONGEST_DRAIN_SECONDS
-from .health import build_health_listener, tls_health_listener
-from .public import Gateway as Gateway
-from .public import build_public_listeners
+from .fields import Address, Json, build_listener, build_typed_config
+from .health import HEALTH_PORT, build_health_listener, tls_health_listener
+from .public import Gateway, build_public_listeners
 from .telemetry import KEYS_LOG, LOG_CONFIG, RUNTIME, build_stats_config
-from .tls import Certificate as Certificate
 from .tls import build_client_tls_socket
 
 METRICS_PORT = 9000

@@ -2,7 +2,6 @@
 
 from .fields import Json, build_listener, build_typed_config
 from .public import BODY_SECONDS
-from .public import DRAIN_SECONDS as DRAIN_SECONDS
 from .tls import Certificate, build_server_tls_socket
 
 HEALTH_PORT = 9001
@@ -13,8 +12,6 @@ def max_drain_seconds(drain_seconds: int) -> int:
     """Allows time for an upload that starts at the last moment, plus a few seconds for the API's response."""
     return drain_seconds + BODY_SECONDS + 5
 
-
-LONGEST_DRAIN_SECONDS = max_drain_seconds(DRAIN_SECONDS)
 
 _READY = {"match": {"path": "/readyz"}, "route": {"cluster": "admin", "prefix_rewrite": "/ready"}}
 _FAULT = "envoy.filters.http.fault"
@@ -48,7 +45,7 @@ requests a page that takes one second.
 """
 
 
-def build_health_listener(drain_seconds: int = DRAIN_SECONDS) -> Json:
+def build_health_listener(drain_seconds: int) -> Json:
     """Returns the health listener.
 
     ``/drain`` responds once clients have had time to leave and no request is open. The preStop hook needs it because

@@ -6,7 +6,6 @@ from dataclasses import dataclass, field
 from http import HTTPStatus
 
 from . import cors, tls
-from .cors import normalize_origins as normalize_origins
 from .fields import Address, Json, build_listener, build_typed_config
 from .hosts import Hosts, build_refusal_routes
 from .replies import JWT_FAILURE, SCAN_SUBMISSION_MATCHER, build_local_replies

@@ -11,9 +11,9 @@ from functools import lru_cache
 
 from pydantic import BaseModel, Field
 
-from app.domain.languages import DEFAULT_LANGUAGE
+from app.domain.languages import DEFAULT_LANGUAGE, Language, Text
 from app.rules import rule_name
-from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, SOURCES, WARNINGS, Item, Language, Method, Text
+from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, SOURCES, WARNINGS, Item, Method
 from app.rules.conditions import SPECIAL_RULES
 from app.rules.identification import Identification, identify, list_reported_dangers
 from app.rules.item_search import Match, find_matching_items, read_name
@@ -105,7 +105,7 @@ class RuleSummary(BaseModel):
     verification: str = Field(description="How far the rule was checked against its sources.")
 
 
-def list_items(language: Language = DEFAULT_LANGUAGE) -> list[ItemMatch]:
+def list_items(language: Language) -> list[ItemMatch]:
     """Returns all items, sorted by name."""
     items = sorted(ITEMS.values(), key=lambda item: item.label(language).casefold())
     return [_describe_match(Match(assess(item, frozenset(), frozenset()), exact=True), language) for item in items]
@@ -120,7 +120,7 @@ def search_items(query: str, language: Language = DEFAULT_LANGUAGE, limit: int |
     ]
 
 
-def summarize_item(item: str, language: Language = DEFAULT_LANGUAGE) -> ItemSummary:
+def summarize_item(item: str, language: Language) -> ItemSummary:
     """Returns an item's name and rule. Raises ``KeyError`` for an unknown id."""
     found = ITEMS[item]
     category = METHODS[found.method].category.to(language)

@@ -10,9 +10,7 @@ from typing import Any, Literal, TypeVar
 
 from pydantic import BaseModel, ConfigDict, Field
 
-from app.domain.languages import LANGUAGES as LANGUAGES
-from app.domain.languages import Language as Language
-from app.domain.languages import Text as Text
+from app.domain.languages import Language, Text
 from app.rules import FOLDER, RULE_NAMES, read_toml
 
 

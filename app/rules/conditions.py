@@ -2,8 +2,8 @@
 
 from pydantic import BaseModel
 
+from app.domain.languages import Text
 from app.rules import RECYCLABLE, RULE_NAMES, read_toml
-from app.rules.catalogue import Text
 from app.rules.item_search.compounds import APPLIANCES, BATTERIES, HAZARDOUS
 from app.rules.item_search.effects import Tag
 from app.rules.item_search.vocabulary import CaseId, ItemId, Plain, Thing

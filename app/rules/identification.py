@@ -7,8 +7,9 @@ reports a danger, the new bin must be safer, or the named item must have that da
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from app.domain.languages import Language, Text
 from app.rules import NO_WASTE_TAG, RECYCLABLE, UNSURE_TAG
-from app.rules.catalogue import ITEMS, METHODS, RULES, WARNINGS, Item, Language, Method, Text
+from app.rules.catalogue import ITEMS, METHODS, RULES, WARNINGS, Item, Method
 from app.rules.conditions import CONDITIONS, MATERIAL_RULES, SPECIAL_RULES, Insufficiency
 from app.rules.item_search import Reading, read_name, words
 from app.rules.item_search.compounds import APPLIANCES, BATTERIES, BLADE_METHOD, GENERAL, HAZARDOUS, list_material_rules

@@ -230,7 +230,7 @@ def encode_error_field(reason: Reason, language: Language = DEFAULT_LANGUAGE) ->
     return {"code": reason, "message": _MESSAGES[reason].to(language)}
 
 
-def encode_waiting_notice(language: Language, cause: WaitCause = WaitCause.BUSY) -> dict[str, str]:
+def encode_waiting_notice(language: Language, cause: WaitCause) -> dict[str, str]:
     """Returns the status field ``waiting``, for a scan that waits for the model."""
     return {"code": Reason.MODEL_UNAVAILABLE, "message": cause.value.to(language)}
 

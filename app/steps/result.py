@@ -4,8 +4,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from app import rules
+from app.domain.languages import Language, Text
 from app.rules.advice import Advice, Guess, advice_for_scan, summarize_item
-from app.rules.catalogue import ITEMS, RULES, Language, Text
+from app.rules.catalogue import ITEMS, RULES
 from app.rules.identification import decide_rule, list_insufficiencies
 
 _UNSURE = Text("사진 속 물건이 무엇인지 확인하지 못했어요.", "The thing in the photo could not be identified.")

@@ -10,8 +10,8 @@ from typing import Any
 
 from playwright.sync_api import Browser, BrowserContext, Error, Locator, Page, Request, Route, expect, sync_playwright
 
+from app.domain.languages import Language
 from app.rules.advice import summarize_item
-from app.rules.catalogue import Language
 
 SUBMIT = re.compile("/classify/async$")
 STATUS = re.compile(r"/task/[^/]+/status\?")

@@ -121,7 +121,7 @@ def submit_until_accepted(scans: Scans, user: str) -> str:
 
     def task_id() -> str:
         response = scans.http.post("/classify/async", json={"image_url": CAN}, headers=headers)
-        assert response.status_code in (202, 409, 503), response.text
+        assert response.status_code in (202, 503), response.text
         return str(response.json().get("task_id", ""))
 
     return wait_for("the scan to be accepted", task_id, 60)

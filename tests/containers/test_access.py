@@ -7,9 +7,10 @@ from contextlib import contextmanager
 import httpx
 import pytest
 
-from app.gateway.bootstrap import Address, Gateway, build_envoy_bootstrap
+from app.gateway.bootstrap import build_envoy_bootstrap
+from app.gateway.fields import Address
 from app.gateway.hosts import Hosts
-from app.gateway.public import HTTP_PORT
+from app.gateway.public import HTTP_PORT, Gateway
 from tests.common.clients import Scans
 from tests.common.raw_http import raw_connection
 from tests.containers.support.application import API, AUTHZ, Application

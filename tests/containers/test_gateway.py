@@ -13,8 +13,7 @@ import httpx
 import jwt
 import pytest
 
-from app.gateway.bootstrap import DRAIN_SECONDS
-from app.gateway.public import ANSWER_SECONDS, HEAD_KILOBYTES
+from app.gateway.public import ANSWER_SECONDS, DRAIN_SECONDS, HEAD_KILOBYTES
 from app.state.record import task_key
 from tests.common.clients import ModelControl, Scans, wait_for
 from tests.common.collector import Collector

@@ -19,8 +19,10 @@ import httpx
 import pytest
 from playwright.sync_api import Browser
 
-from app.gateway.bootstrap import Address, Certificate, Gateway, build_envoy_bootstrap
-from app.gateway.public import HTTP_PORT, HTTPS_PORT, Tokens
+from app.gateway.bootstrap import build_envoy_bootstrap
+from app.gateway.fields import Address
+from app.gateway.public import HTTP_PORT, HTTPS_PORT, Gateway, Tokens
+from app.gateway.tls import Certificate
 from tests.certificates import Authority
 from tests.common.clients import ROOT, Json, ModelControl, wait_for
 from tests.common.issuer import AUDIENCE, Issuer, Key

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, expect
 
+from app.domain.languages import LANGUAGES, Language
 from app.rules import UNKNOWN, UNSURE_TAG
-from app.rules.catalogue import LANGUAGES, Language
 from app.steps.chain import ANSWER_FORM
 from app.steps.result import advice_for_vision_output, answer_without_rule, other_guesses
 from tests.common.advice import advice_for_item

@@ -9,8 +9,9 @@ from typing import Annotated, NamedTuple
 
 from pydantic import AfterValidator, BaseModel
 
+from app.domain.languages import Language
 from app.rules import read_toml
-from app.rules.catalogue import ITEMS, Item, Language
+from app.rules.catalogue import ITEMS, Item
 from app.rules.item_search import compounds, names
 from app.rules.item_search.description import Description, describe
 from app.rules.item_search.text import Units, normalize_text, split_units

@@ -10,7 +10,7 @@ from functools import cache
 import pytest
 from PIL import Image, ImageDraw, ImageFilter, PngImagePlugin
 
-from app.api.problems import Problem
+from app.domain.problem import Problem
 from app.photos.heif import is_truncated
 from app.photos.pictures import LONGEST_SIDE, prepare_photo
 from tests.common.app.forms import encoded

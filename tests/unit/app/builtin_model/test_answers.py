@@ -8,7 +8,8 @@ from app import rules
 from app.builtin_model import answers, recognition, vectors
 from app.builtin_model.items import ITEM_PROMPTS, NO_WASTE_PROMPTS, PROMPTS, TEXT_PROMPT
 from app.builtin_model.recognition import Recognition, classify_vector, load_prompt_vectors
-from app.rules.catalogue import ITEMS, LANGUAGES, RULES
+from app.domain.languages import LANGUAGES
+from app.rules.catalogue import ITEMS, RULES
 from app.steps.forms import DisposalAnswer, WasteClassification
 
 METAL = "재활용폐기물_금속류"

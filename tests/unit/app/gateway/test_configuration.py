@@ -10,9 +10,9 @@ from urllib.parse import urlsplit
 import pytest
 
 from app.gateway import __main__ as program
+from app.gateway.cors import normalize_origins
 from app.gateway.fields import status_code_filter
 from app.gateway.hosts import normalize_hosts
-from app.gateway.public import normalize_origins
 
 ISSUER = {"AUTH_ISSUER": "https://issuer.example.com/", "AUTH_AUDIENCE": "eco2"}
 JWKS_URI = {"AUTH_JWKS_URI": "https://issuer.example.com/jwks.json"}

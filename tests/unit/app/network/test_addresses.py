@@ -1,7 +1,7 @@
 import pytest
 
-from app.api.problems import Problem
 from app.api.uploads import check_image_url
+from app.domain.problem import Problem
 
 PUBLIC = (
     "https://example.com/bottle.jpg",

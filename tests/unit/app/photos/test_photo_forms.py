@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from app.api.form import TEXT, read_form
-from app.api.problems import Problem
+from app.domain.problem import Problem
 from tests.common.app.fakes import Api
 from tests.common.app.forms import PLAIN, part, png
 

@@ -2,9 +2,10 @@ import unicodedata
 
 import pytest
 
+from app.domain.languages import LANGUAGES
 from app.rules import advice
 from app.rules.advice import Guess, advice_for_scan, describe_rule, list_items, search_items
-from app.rules.catalogue import ITEMS, LANGUAGES, RULES, WARNINGS
+from app.rules.catalogue import ITEMS, RULES, WARNINGS
 from tests.common.advice import advice_for_item
 
 METAL = "재활용폐기물_금속류"
@@ -186,7 +187,7 @@ def test_search_finds_nothing_for_nonsense(query):
 @pytest.mark.parametrize("function", [advice_for_item, advice.summarize_item, describe_rule])
 def test_unknown_id_raises_key_error(function):
     with pytest.raises(KeyError):
-        function("../x")
+        function("../x", "ko")
 
 
 def test_rule_lists_sources_or_is_marked_unverified(monkeypatch):

@@ -5,8 +5,9 @@ from pathlib import Path
 import pytest
 
 from app import rules
+from app.domain.languages import LANGUAGES, Text
 from app.rules import MAJOR_CATEGORIES, RECYCLABLE_MIDDLE_CATEGORIES, SITUATION_TAGS, catalogue
-from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, SOURCES, WARNINGS, Text
+from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, SOURCES, WARNINGS
 from app.rules.conditions import CONDITIONS
 from app.rules.item_search.effects import EFFECTS
 
@@ -67,7 +68,7 @@ def test_no_item_repeats_a_case_of_its_method():
     assert [item.id for item in ITEMS.values() if set(item.cases) & set(METHODS[item.method].cases)] == []
 
 
-@pytest.mark.parametrize("language", catalogue.LANGUAGES)
+@pytest.mark.parametrize("language", LANGUAGES)
 def test_no_two_items_have_the_same_name(language):
     counts = Counter(item.label(language) for item in ITEMS.values())
     assert [name for name, count in counts.items() if count > 1] == []

@@ -9,9 +9,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from app import rules
+from app.domain.languages import LANGUAGES
 from app.domain.rewards import RewardRequest
 from app.rules.advice import Guess, advice_for_scan
-from app.rules.catalogue import CASES, ITEMS, LANGUAGES, METHODS, RULES, WARNINGS
+from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, WARNINGS
 from app.rules.conditions import CONDITIONS
 from app.rules.identification import decide_rule, list_insufficiencies
 from app.rules.item_search import read_name

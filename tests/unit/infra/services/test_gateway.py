@@ -5,8 +5,7 @@ import re
 
 import pytest
 
-from app.gateway.bootstrap import DRAIN_SECONDS
-from app.gateway.public import BODY_SECONDS
+from app.gateway.public import BODY_SECONDS, DRAIN_SECONDS
 from infra.config import settings
 from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.flows import Addresses, Flow, Namespace
