@@ -1,9 +1,20 @@
 """Looks up the services that app/topology.py declares."""
 
 from ..application import topology
+from ..config.settings import Settings
 from . import namespaces
 
 BY_NAME = {service.name: service for service in topology.ALL_SERVICES}
+
+
+def list_running_services(config: Settings) -> list[topology.Service]:
+    """Returns the services and Jobs that a stack with these settings runs."""
+    optional = {"gateway": config.own_gateway is not None, "builtin-model": config.model.is_builtin}
+    return [
+        service
+        for service in topology.ALL_SERVICES
+        if optional.get(service.name, True) and (config.kafka.is_used or topology.Server.KAFKA not in service.uses)
+    ]
 
 
 def module_arguments(name: str) -> tuple[str, ...]:

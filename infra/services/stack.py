@@ -6,7 +6,6 @@ from typing import cast
 
 import pulumi
 
-from ..config.services import KEDA
 from ..config.settings import Settings
 from ..library.kubernetes import priority
 from ..library.kubernetes.flows import Flow
@@ -16,15 +15,14 @@ from ..library.kubernetes.operators import Operator
 from ..library.monitoring.operator import operator_args
 from ..library.monitoring.prometheus import Prometheus, PrometheusArgs
 from ..library.monitoring.targets import OPERATOR, PROMETHEUS
-from ..library.rabbitmq.cluster import amqp_port
 from ..library.rabbitmq.component import RabbitMQ
-from ..library.rabbitmq.operators import DEFAULT_RELEASES, OperatorReleases, load_releases
+from ..library.settings.addresses import parse_dns_servers
 from ..library.stores.redis import Redis, RedisArgs
 from ..library.stores.replicated import RedisWithSentinels
 from . import namespaces
 from .aws.cloud import Cloud
 from .broker import Messaging, after
-from .flows import can_worker_reach_internet, dns_servers, flows
+from .flows import can_worker_reach_internet, flows
 from .monitoring import alerting, stores, targets
 from .monitoring.alerts import AlertRules, AlertRulesArgs
 from .monitoring.dashboards.configmaps import Dashboards, DashboardsArgs
@@ -45,11 +43,6 @@ def verify_manifests(config: Settings) -> None:
     if monitoring.operator:
         Manifest("prometheusOperatorManifest", monitoring.manifest, monitoring.sha256).verified()
     replicated.verify_manifest(config)
-
-
-def _operator_releases(config: Settings) -> OperatorReleases:
-    """Returns the operators' releases. Manifests are read only for operators that the stack installs."""
-    return load_releases(config.operators) if config.rabbitmq.own_operators else DEFAULT_RELEASES
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -75,40 +68,21 @@ def declare_network(config: Settings, aws: Cloud) -> ClosedNamespaces:
     }
     names = [name for name in (*namespaces.ALL, namespaces.EVENTS) if needed.get(name, True)]
     names += replicated.operator_namespaces(config)
-    own_prometheus = config.monitoring.operator
     spaces = Namespaces(
         "namespace",
         NamespacesArgs(
             protect=config.storage.protect_data,
             in_mesh=config.network.istio,
-            own_prometheus=own_prometheus,
+            own_prometheus=config.monitoring.operator,
             names=names,
             priority_class="" if config.storage.priority_class else priority.ECO2,
             has_readiness_gates=config.api.has_ip_targets,
         ),
         pulumi.ResourceOptions(transformations=[guards.make_namespace_check_transformation(config)]),
     )
-    rows = flows(
-        config.network,
-        config.model,
-        config.tracing,
-        amqp_port=amqp_port(config.rabbitmq),
-        keda=config.worker.scaling == KEDA,
-        own_redis=aws.redis_host is None,
-        own_postgres=config.has_own_postgres,
-        own_prometheus=own_prometheus,
-        topology_webhooks=config.operators.topology_webhooks,
-        postgres_host=config.postgres.host,
-        own_gateway=config.own_gateway,
-        webhook_private_cidrs=config.webhooks.private_cidrs,
-        events=config.kafka if config.kafka.is_used else None,
-        broker=config.rabbitmq,
-        releases=_operator_releases(config),
-        high_availability=config.availability.high,
-    )
-    rows += tuple(alerting.list_network_flows(config))
-    rows = replicated.adapt_flows(rows, config, aws.backup_url)
-    args = NetworkArgs(flows=rows, dns=dns_servers(config.network), monitoring=spaces.monitoring, names=names)
+    rows = flows(config, aws.backup_url)
+    dns = parse_dns_servers(config.network.dns_pods, config.network.dns_cidrs, config.network.dns_ports)
+    args = NetworkArgs(flows=rows, dns=dns, monitoring=spaces.monitoring, names=names)
     return ClosedNamespaces(policies=Network("network", args, after(spaces)), flows=rows, monitoring=spaces.monitoring)
 
 
@@ -180,17 +154,7 @@ def declare_monitoring(config: Settings, aws: Cloud, network: ClosedNamespaces, 
     if settings.operator:
         pinned = operator_args(settings, config.images, namespaces.MONITORING, alertmanager=has_receivers)
         defined.append(Operator(OPERATOR, pinned, after(closed)))
-    rows = targets.targets(
-        own_prometheus=settings.operator,
-        own_redis=aws.redis_host is None,
-        own_postgres=config.has_own_postgres and not config.has_replicated_postgres,
-        own_gateway=config.own_gateway is not None,
-        by_kafka=config.kafka.is_used,
-        builtin_model=config.model.is_builtin,
-        own_operators=config.rabbitmq.own_operators,
-        releases=_operator_releases(config),
-    )
-    rows += tuple(stores.list_scrape_targets(config))
+    rows = list(targets.targets(config))
     monitors = targets.TargetsArgs(
         rows=rows,
         broker=cast(str, broker.name),

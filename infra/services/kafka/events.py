@@ -52,7 +52,7 @@ class Kafka(pulumi.ComponentResource):
                 storage=args.storage,
                 accounts=ACCOUNTS,
                 # NetworkPolicies are additive, so the stack's policy admits any other clients that flows.py lists.
-                clients=[peer for client in flows.EVENTS for peer in network.peers(client)],
+                clients=[peer for client in flows.KAFKA_CLIENTS for peer in network.peers(client)],
             )
             needed.append(Strimzi("strimzi", strimzi_args, pulumi.ResourceOptions(parent=self)))
         after = pulumi.ResourceOptions(parent=self, depends_on=needed)

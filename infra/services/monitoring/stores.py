@@ -1,34 +1,16 @@
-"""Scrape targets and alerts for replicated Redis and PostgreSQL."""
+"""Alerts for replicated Redis and PostgreSQL."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
 from ...config.settings import Settings
 from ...library.monitoring.rules import Rule
-from ...library.monitoring.stores import (
-    POSTGRES_METRICS_PORT,
-    build_postgres_alerts,
-    build_redis_alerts,
-    instance_labels,
-)
-from ...library.monitoring.targets import Target
-from ...library.stores import redis, replicated
+from ...library.monitoring.stores import build_postgres_alerts, build_redis_alerts
+from ...library.stores import replicated
 from .. import namespaces
 from ..postgres.move import CLUSTER
-from .targets import REDIS, of_app
+from .targets import INSTANCES, REDIS, SENTINELS
 
-SENTINELS = of_app(namespaces.REDIS, redis.COMPONENT, replicated.SENTINEL)
-INSTANCES = Target(
-    name=CLUSTER, namespace=namespaces.POSTGRES, pods=instance_labels(CLUSTER), port=POSTGRES_METRICS_PORT
-)
 INSTANCE_COUNT = 3
-
-
-def list_scrape_targets(config: Settings) -> Iterator[Target]:
-    """Yields the additional targets. Replicated Redis servers use the same target as a single server."""
-    if config.has_sentinels:
-        yield SENTINELS
-    if config.has_replicated_postgres:
-        yield INSTANCES
 
 
 def build_alert_groups(config: Settings) -> dict[str, Sequence[Rule]]:

@@ -1,18 +1,18 @@
 """Eco²'s scrape targets. Each target gets a Service and a ServiceMonitor."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, cast
 
 import pulumi
 
 from ...application import topology
+from ...config.settings import Settings
 from ...library.kubernetes.labels import selector
-from ...library.kubernetes.operators import CLUSTER_OPERATOR_PORT as CLUSTER_OPERATOR_PORT
-from ...library.kubernetes.operators import TOPOLOGY_OPERATOR_PORT as TOPOLOGY_OPERATOR_PORT
 from ...library.kubernetes.probes import METRICS
 from ...library.monitoring.brokers import BROKER_METRICS_PORT_NAME
 from ...library.monitoring.objects import RELEASE
+from ...library.monitoring.stores import POSTGRES_METRICS_PORT, instance_labels
 from ...library.monitoring.targets import (
     OPERATOR,
     PROMETHEUS,
@@ -24,11 +24,11 @@ from ...library.monitoring.targets import (
     endpoint,
     per_queue_endpoint,
 )
-from ...library.rabbitmq.operators import DEFAULT_RELEASES, OperatorReleases
-from ...library.stores import redis
-from .. import builtin_model as model_server
-from .. import gateway, namespaces
-from ..metrics import PORTS
+from ...library.rabbitmq.operators import OperatorReleases, load_releases
+from ...library.stores import redis, replicated
+from .. import namespaces
+from ..metrics import list_metrics_ports
+from ..postgres import move
 from ..postgres import server as postgres
 
 BROKER = "rabbitmq"
@@ -45,7 +45,7 @@ def of_operator(name: str, port: int, namespace: str = namespaces.OPERATORS) -> 
     return Target(name=name, namespace=namespace, pods={"app.kubernetes.io/name": name}, port=port)
 
 
-def _rabbitmq_operator_targets(releases: OperatorReleases) -> tuple[Target, ...]:
+def rabbitmq_operator_targets(releases: OperatorReleases) -> tuple[Target, ...]:
     served = {
         "rabbitmq-cluster-operator": releases.cluster.metrics,
         "messaging-topology-operator": releases.topology.metrics,
@@ -56,46 +56,31 @@ def _rabbitmq_operator_targets(releases: OperatorReleases) -> tuple[Target, ...]
     )
 
 
-_SERVICES = {
-    service.name: of_app(service.namespace, service.namespace, service.name, port.name)
-    for service, port in PORTS.items()
-}
-GATEWAY = _SERVICES[gateway.SERVICE]
-_BUILTIN_MODEL = _SERVICES[model_server.SERVICE]
-EVENTS = tuple(_SERVICES[service.name] for service in PORTS if topology.Server.KAFKA in service.uses)
-APPS = tuple(target for target in _SERVICES.values() if target not in (GATEWAY, _BUILTIN_MODEL, *EVENTS))
-"""The services that every stack runs."""
-OPERATORS = _rabbitmq_operator_targets(DEFAULT_RELEASES)
 REDIS = of_app(namespaces.REDIS, redis.COMPONENT, redis.COMPONENT)
-POSTGRES = of_app(namespaces.POSTGRES, postgres.COMPONENT, postgres.COMPONENT)
-OURSELVES = (
-    of_app(namespaces.MONITORING, PROMETHEUS, PROMETHEUS, "web"),
-    of_operator(OPERATOR, PROMETHEUS_OPERATOR_PORT, namespaces.MONITORING),
+"""The single server, or the replicated ones."""
+SENTINELS = of_app(namespaces.REDIS, redis.COMPONENT, replicated.SENTINEL)
+INSTANCES = Target(
+    name=move.CLUSTER, namespace=namespaces.POSTGRES, pods=instance_labels(move.CLUSTER), port=POSTGRES_METRICS_PORT
 )
 
 
-def targets(
-    *,
-    own_prometheus: bool,
-    own_redis: bool,
-    own_postgres: bool,
-    own_gateway: bool = False,
-    by_kafka: bool = False,
-    builtin_model: bool = False,
-    own_operators: bool = True,
-    releases: OperatorReleases = DEFAULT_RELEASES,
-) -> tuple[Target, ...]:
-    """Returns the targets that the stack runs, except for the brokers, which already have a Service."""
-    optional = (
-        (GATEWAY, own_gateway),
-        (_BUILTIN_MODEL, builtin_model),
-        (REDIS, own_redis),
-        (POSTGRES, own_postgres),
-        *((row, by_kafka) for row in EVENTS),
-    )
-    own_targets = [target for target, is_own in optional if is_own]
-    operators = _rabbitmq_operator_targets(releases) if own_operators else ()
-    return (*APPS, *operators, *own_targets, *(OURSELVES if own_prometheus else ()))
+def targets(config: Settings) -> Iterator[Target]:
+    """Yields the targets that the stack runs, except for the brokers, which already have a Service."""
+    for service, port in list_metrics_ports(config):
+        yield of_app(service.namespace, service.namespace, service.name, port.name)
+    if config.rabbitmq.own_operators:
+        yield from rabbitmq_operator_targets(load_releases(config.operators))
+    if config.has_own_redis:
+        yield REDIS
+    if config.has_sentinels:
+        yield SENTINELS
+    if config.has_replicated_postgres:
+        yield INSTANCES
+    elif config.has_own_postgres:
+        yield of_app(namespaces.POSTGRES, postgres.COMPONENT, postgres.COMPONENT)
+    if config.monitoring.operator:
+        yield of_app(namespaces.MONITORING, PROMETHEUS, PROMETHEUS, "web")
+        yield of_operator(OPERATOR, PROMETHEUS_OPERATOR_PORT, namespaces.MONITORING)
 
 
 def watched_namespaces(rows: Sequence[Target], broker_namespace: str = namespaces.RABBITMQ) -> list[str]:

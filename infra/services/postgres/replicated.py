@@ -1,6 +1,6 @@
 """PostgreSQL with highAvailability: the library's component behind the Service that the single server had."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -14,7 +14,6 @@ from ...library.kubernetes.cluster import Cluster
 from ...library.kubernetes.flows import Flow, Namespace, pods_of
 from ...library.kubernetes.hooks import create_before_update_hook
 from ...library.kubernetes.labels import metadata_of
-from ...library.monitoring.stores import POSTGRES_METRICS_PORT
 from ...library.postgres import flows
 from ...library.postgres.backups import Backups
 from ...library.postgres.component import PostgreSQL
@@ -28,7 +27,7 @@ from .postgres_config import DATABASE, LOGICAL_LOG, PORT, USER, tuning_parameter
 from .server import COMPONENT, Postgres, PostgresArgs, server
 
 INSTANCES = flows.instance_pods(move.CLUSTER, NAMESPACE)
-_SINGLE = pods_of(NAMESPACE, COMPONENT, COMPONENT)
+SINGLE = pods_of(NAMESPACE, COMPONENT, COMPONENT)
 
 
 def operator_namespaces(config: Settings) -> list[str]:
@@ -40,28 +39,20 @@ def verify_manifest(config: Settings) -> None:
         get_operator_manifest(_cluster_without_prometheus(config)).verified()
 
 
-def adapt_flows(rows: Iterable[Flow], config: Settings, aws_url: pulumi.Input[str] = "") -> tuple[Flow, ...]:
-    """Adapts the stack's flows, which name the single server, to the servers that the settings enable."""
-    moves = config.move.direction and config.has_own_postgres
-    move_flows = [Flow(move.PODS, _SINGLE, (PORT,))] if moves else []
-    if not config.has_replicated_postgres:
-        return (*rows, *move_flows)
-    if moves:
-        move_flows += [Flow(move.PODS, INSTANCES, (PORT,)), Flow(INSTANCES, _SINGLE, (PORT,))]
-    return (
-        *(new for row in rows for new in _redirect_to_instances(row, config)),
-        *_list_database_flows(config, aws_url),
-        *move_flows,
-    )
+def runs_single_server(config: Settings) -> bool:
+    """Returns whether the stack runs the single server, which stays during a move to the replicated instances."""
+    return config.has_own_postgres and (config.move.is_forward or not config.availability.high)
 
 
-def _redirect_to_instances(row: Flow, config: Settings) -> Iterator[Flow]:
-    if row.server != _SINGLE or config.move.is_forward:
-        yield row
-    if row.server == _SINGLE and row.ports == (PORT,):
-        yield replace(row, server=INSTANCES)
-    elif row.server == _SINGLE:
-        yield Flow(row.client, INSTANCES, (POSTGRES_METRICS_PORT,))
+def list_network_flows(config: Settings, aws_url: pulumi.Input[str]) -> Iterator[Flow]:
+    """Yields the connections of the replicated instances and their operator, and those of a move."""
+    if config.has_replicated_postgres:
+        yield from _list_database_flows(config, aws_url)
+    if config.move.direction and config.has_own_postgres:
+        yield Flow(move.PODS, SINGLE, (PORT,))
+        if config.move.is_forward:
+            yield Flow(move.PODS, INSTANCES, (PORT,))
+            yield Flow(INSTANCES, SINGLE, (PORT,))
 
 
 def _list_database_flows(config: Settings, aws_url: pulumi.Input[str]) -> Iterator[Flow]:

@@ -123,7 +123,6 @@ def test_model_settings_default_without_schema_keys(monkeypatch: pytest.MonkeyPa
 def test_model_url_may_have_query() -> None:
     url = "https://models.example/openai/deployments/gpt?api-version=2024-10-21"
     config = load_settings(stack_config("dev", modelBaseUrl=url))
-    options: dict[str, Any] = dict.fromkeys(("own_redis", "own_postgres", "own_prometheus"), True)
-    rows = flows(config.network, config.model, config.tracing, amqp_port=5672, keda=False, **options)
+    rows = flows(config, backup_url="")
     assert config.model.base_url == url
     assert Flow(SCAN_WORKER, Addresses(("0.0.0.0/0",)), (443,)) in rows

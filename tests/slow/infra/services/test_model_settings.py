@@ -7,15 +7,16 @@ import pytest
 from app import topology
 from app.definitions import build_broker_definitions
 from app.topology_model import model_timeout
-from infra.config import settings
 from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.flows import INTERNET
 from infra.library.rabbitmq.cluster import CONSUMER_TIMEOUT_MS
 from infra.services import builtin_model
-from infra.services.flows import PODS, WEBHOOK_WORKER, flows
+from infra.services.flows import PODS, WEBHOOK_WORKER
+from tests.common.infra.network import flow_table
 from tests.common.infra.services import BUILTIN
-from tests.common.recording import Recording, record
-from tests.common.stacks import run_stack, stack_config
+from tests.common.infra.settings import load
+from tests.common.recording import Recording
+from tests.common.stacks import run_stack
 
 OLLAMA = "http://ollama.ai.svc:11434/v1"
 RESTRICTED = {"modelCidrs": "203.0.113.0/24"}
@@ -33,12 +34,6 @@ def environment(stack: Recording, name: str) -> dict[str, str | None]:
 def consumer_timeouts(stack: Recording) -> dict[str, int]:
     policies = (resource.spec for resource in stack.resources if resource.inputs.get("kind") == "Policy")
     return {spec["name"]: time for spec in policies if (time := spec["definition"].get("consumer-timeout"))}
-
-
-def load_settings(**overlay: Any) -> settings.Settings:
-    found: list[settings.Settings] = []
-    record(lambda: found.append(settings.load()), stack_config("dev", **overlay))
-    return found[0]
 
 
 def test_long_timeout_extends_all_that_depends_on_it() -> None:
@@ -72,9 +67,7 @@ def test_default_timeout_changes_no_policy_or_grace_period(dev: Recording) -> No
     ],
 )
 def test_only_the_downloader_may_reach_public_addresses(overlay: dict[str, str], downloaders: list[str]) -> None:
-    config = load_settings(**overlay)
-    options: dict[str, Any] = dict.fromkeys(("own_redis", "own_postgres", "own_prometheus"), True)
-    rows = flows(config.network, config.model, config.tracing, amqp_port=5672, keda=False, **options)
+    rows = flow_table(**overlay)
     clients = [row.client for row in rows if row.server == INTERNET and row.client != WEBHOOK_WORKER]
     assert clients == [PODS[name] for name in downloaders]
 
@@ -86,10 +79,10 @@ def test_workers_with_restricted_egress_get_no_image_urls() -> None:
 
 def test_unknown_downloader_is_rejected() -> None:
     with pytest.raises(SettingsError, match=r"got 'auto'.*pulumi config rm .*imageUrlDownloader"):
-        load_settings(imageUrlDownloader="auto")
+        load(imageUrlDownloader="auto")
 
 
 @pytest.mark.parametrize("text", ["temperature=0", "[]", '{"stream": true}'])
 def test_invalid_request_fields_are_rejected(text: str) -> None:
     with pytest.raises(SettingsError, match="modelRequestFields must"):
-        load_settings(modelRequestFields=text)
+        load(modelRequestFields=text)

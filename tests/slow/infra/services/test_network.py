@@ -1,9 +1,6 @@
 """Tests the NetworkPolicies for Istio and for an external PostgreSQL."""
 
 from infra.services import namespaces
-from infra.services.flows import (
-    USE_POSTGRES,
-)
 from tests.common.infra import variants
 from tests.common.infra.network import peers_and_ports, policies
 from tests.common.stacks import run_stack
@@ -13,8 +10,8 @@ def test_external_in_cluster_postgres_is_allowed_by_namespace() -> None:
     stack = run_stack("dev", **variants.SHARED_CLUSTER)
     clients = {resource.metadata["name"]: resource.spec for resource in stack.of_kind("NetworkPolicy")}
     databases = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "databases"}}}
-    for client in USE_POSTGRES:
-        assert (databases, (5432,)) in list(peers_and_ports(clients[client.name], "Egress"))
+    for client in ("character", "character-migration", "character-worker", "users-worker"):
+        assert (databases, (5432,)) in list(peers_and_ports(clients[client], "Egress"))
 
 
 def test_istio_sidecars_reach_istiod_and_skip_jobs() -> None:

@@ -2,9 +2,9 @@
 
 import pytest
 
+from app import topology
 from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.flows import Addresses, Namespace, Pods
-from infra.services.flows import TRACED
 from tests.common.infra import variants
 from tests.common.infra.gateway import upstreams
 from tests.common.infra.network import flow_table, peers_and_ports
@@ -15,7 +15,7 @@ from tests.common.stacks import run_stack
 
 ENDPOINT = variants.COLLECTOR
 VARIABLE = "OTEL_EXPORTER_OTLP_ENDPOINT"
-NAMES = sorted(pods.name for pods in TRACED)
+NAMES = sorted(service.name for service in topology.ALL_SERVICES if service.traced and service.namespace != "events")
 TRACED_SERVICES = [name for name in NAMES if name in ENVIRONMENTS]
 """Envoy gets the endpoint from its configuration file. The other services get it from their environment."""
 
@@ -59,7 +59,7 @@ def test_tracing_is_off_by_default(each_stack: Recording) -> None:
         for port in ports
     }
     assert 4318 not in opened
-    assert {flow for flow in flow_table(otlp_cidrs="192.0.2.0/24")} == set(flow_table())
+    assert {flow for flow in flow_table(otlpCidrs="192.0.2.0/24")} == set(flow_table())
 
 
 @pytest.mark.parametrize(
@@ -72,7 +72,7 @@ def test_tracing_is_off_by_default(each_stack: Recording) -> None:
     ],
 )
 def test_collector_egress_follows_endpoint(endpoint: str, port: int, server: object) -> None:
-    more = set(flow_table(otlp_endpoint=endpoint, otlp_cidrs="192.0.2.0/24")) - set(flow_table())
+    more = set(flow_table(otlpEndpoint=endpoint, otlpCidrs="192.0.2.0/24")) - set(flow_table())
     assert {(flow.server, flow.ports) for flow in more} == {(server, (port,))}
     assert sorted(flow.client.name for flow in more if isinstance(flow.client, Pods)) == NAMES
 

@@ -35,9 +35,9 @@ def test_cluster_ip_service_admits_only_client_cidrs() -> None:
     assert inside == Exposure(port=80, target=gateway.HTTP), (
         "Kubernetes rejects load balancer fields on a ClusterIP Service"
     )
-    assert {
-        row.client for row in flow_table(client_cidrs=OFFICE) if row.ports == (8080,) and row.server == GATEWAY
-    } == {Addresses((OFFICE,))}
+    assert {row.client for row in flow_table(clientCidrs=OFFICE) if row.ports == (8080,) and row.server == GATEWAY} == {
+        Addresses((OFFICE,))
+    }
 
 
 @pytest.mark.parametrize(
@@ -118,7 +118,7 @@ def test_node_ranges_in_client_cidrs_get_warning(
 
 
 def test_only_external_gateway_may_call_api() -> None:
-    rows = flow_table(gateway_namespace="ingress")
+    rows = flow_table(gatewayNamespace="ingress")
     assert {row.client for row in rows if row.server == API} == {Namespace("ingress"), PROMETHEUS}
 
 

@@ -12,6 +12,7 @@ from infra.library.kubernetes.flows import Addresses, Flow, Namespace
 from infra.library.kubernetes.resources import amount
 from infra.services.flows import API, AUTHZ, GATEWAY, PROMETHEUS
 from infra.services.monitoring.dashboards.configmaps import ALL
+from tests.common.infra import variants
 from tests.common.infra.gateway import ISSUER, configuration, pod, public_service
 from tests.common.infra.network import flow_table
 from tests.common.recording import Recording, record
@@ -54,7 +55,7 @@ def test_gateway_drains_within_grace_period(each_stack: Recording) -> None:
 
 
 def test_without_an_issuer_named_clients_reach_only_the_gateway() -> None:
-    rows = set(flow_table(client_cidrs="203.0.113.0/24"))
+    rows = set(flow_table(clientCidrs="203.0.113.0/24"))
     assert {row.client for row in rows if row.server == GATEWAY} == {Addresses(("203.0.113.0/24",)), PROMETHEUS}
     assert {row.client for row in rows if row.server == API} == {GATEWAY, PROMETHEUS}
     assert not [row for row in rows if row.client == GATEWAY and row.server == AUTHZ], (
@@ -63,14 +64,16 @@ def test_without_an_issuer_named_clients_reach_only_the_gateway() -> None:
 
 
 def test_gateway_cannot_be_bypassed_with_issuer() -> None:
-    rows = flow_table(issuer="https://issuer.example", jwks_cidrs="192.0.2.0/24")
+    rows = flow_table(**variants.WITH_TOKENS, authJwksCidrs="192.0.2.0/24")
     assert {row.client for row in rows if row.server == API} == {GATEWAY, PROMETHEUS}
     assert {row.client for row in rows if row.server == AUTHZ} == {GATEWAY, PROMETHEUS}
     assert Flow(GATEWAY, Addresses(("192.0.2.0/24",)), (443,)) in rows
 
 
 def test_in_cluster_issuer_is_reached_on_pod_port() -> None:
-    rows = flow_table(issuer="http://keycloak.login.svc", jwks_pod_port=8080)
+    rows = flow_table(
+        **variants.WITH_TOKENS | {"authJwksUri": "http://keycloak.login.svc/jwks.json"}, authJwksPodPort=8080
+    )
     assert Flow(GATEWAY, Namespace("login"), (8080,)) in rows
 
 

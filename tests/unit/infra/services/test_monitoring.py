@@ -9,21 +9,15 @@ from infra.library.kubernetes.releases import Certificate, MetricsEndpoint
 from infra.library.monitoring.operator import DEFINITIONS
 from infra.library.monitoring.targets import TIMEOUT_SECONDS
 from infra.library.rabbitmq.operators import DEFAULT_RELEASES
-from infra.services.monitoring.targets import REDIS, Targets, TargetsArgs, targets
+from infra.services.monitoring.targets import REDIS, Targets, TargetsArgs, rabbitmq_operator_targets, targets
+from tests.common.infra import variants
 from tests.common.infra.services import WORKLOADS, monitored
+from tests.common.infra.settings import load
 from tests.common.recording import Recording, record
+from tests.common.stacks import STORES
 
 UNNAMED_METRICS_PORTS = {"scan-api": 8000, "messaging-topology-operator": 8080, "prometheus-operator": 8080}
 """Where the workloads without a port named `metrics` serve their metrics."""
-OPTIONAL_JOBS = {
-    "own_prometheus": {"prometheus", "prometheus-operator"},
-    "own_redis": {"redis"},
-    "own_postgres": {"postgres"},
-    "own_gateway": {"gateway"},
-    "own_operators": {"rabbitmq-cluster-operator", "messaging-topology-operator"},
-    "by_kafka": {"outbox", "events-worker"},
-    "builtin_model": {"builtin-model"},
-}
 
 
 def operator_container(stack: Recording) -> dict[str, Any]:
@@ -97,11 +91,23 @@ def test_monitors_suit_an_existing_broker_and_prometheus() -> None:
     assert [monitor.metadata["labels"]["release"] for monitor in stack.of_kind("ServiceMonitor")] == ["theirs"] * 2
 
 
-@pytest.mark.parametrize("part", OPTIONAL_JOBS)
-def test_optional_part_is_scraped_only_if_the_stack_runs_it(part: str) -> None:
-    disabled = dict.fromkeys(OPTIONAL_JOBS, False)
-    always = targets(**disabled)
-    assert {target.name for target in targets(**disabled | {part: True}) if target not in always} == OPTIONAL_JOBS[part]
+@pytest.mark.parametrize(
+    ("overlay", "removed", "added"),
+    [
+        ({"monitoringOperator": False}, {"prometheus", "prometheus-operator"}, set()),
+        ({**STORES, "awsClusterName": "eco2"}, {"redis", "postgres"}, set()),
+        ({"gatewayNamespace": "ingress"}, {"gateway"}, set()),
+        ({"rabbitmqOperators": "existing"}, {"rabbitmq-cluster-operator", "messaging-topology-operator"}, set()),
+        (variants.KAFKA, set(), {"outbox", "events-worker"}),
+        (variants.BUILTIN_MODEL, set(), {"builtin-model"}),
+        (variants.HIGH_AVAILABILITY, {"postgres"}, {"postgres-ha", "sentinel"}),
+    ],
+)
+def test_optional_part_is_scraped_only_if_the_stack_runs_it(
+    overlay: dict[str, Any], removed: set[str], added: set[str]
+) -> None:
+    before, after = ({target.name for target in targets(config)} for config in (load(), load(**overlay)))
+    assert (before - after, after - before) == (removed, added)
 
 
 @pytest.mark.parametrize(
@@ -117,7 +123,7 @@ def test_optional_part_is_scraped_only_if_the_stack_runs_it(part: str) -> None:
 def test_secure_operator_is_scraped_with_a_token_for_metrics_only(certificate, tls) -> None:
     metrics = MetricsEndpoint(port=8443, is_secure=True, certificate=certificate)
     releases = replace(DEFAULT_RELEASES, topology=replace(DEFAULT_RELEASES.topology, metrics=metrics))
-    rows = [row for row in targets(**dict.fromkeys(OPTIONAL_JOBS, True), releases=releases) if row.port == 8443]
+    rows = [row for row in rabbitmq_operator_targets(releases) if row.port == 8443]
     stack = record(lambda: Targets("targets", TargetsArgs(rows=rows, broker="mq")))
     monitor = stack.one("ServiceMonitor", "messaging-topology-operator")
     [endpoint] = monitor.spec["endpoints"]

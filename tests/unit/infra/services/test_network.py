@@ -19,27 +19,18 @@ from infra.library.kubernetes.flows import (
     Namespace,
     Pods,
 )
+from infra.library.kubernetes.network import policed
 from infra.library.rabbitmq.flows import TOPOLOGY_OPERATOR
-from infra.library.settings.addresses import cidrs
+from infra.library.settings.addresses import cidrs, parse_dns_servers
 from infra.library.settings.keys import Key
 from infra.services import namespaces
-from infra.services.flows import (
-    BROKERS,
-    CHARACTER,
-    GATEWAY,
-    POSTGRES,
-    PROMETHEUS,
-    REDIS,
-    SCAN_WORKER,
-    USE_BROKER,
-    USE_POSTGRES,
-    USE_REDIS,
-    dns_servers,
-)
-from infra.services.network import policed
-from tests.common.infra.network import flow_table, peers_and_ports, policies, settings
+from infra.services.flows import BROKERS, CHARACTER, GATEWAY, PROMETHEUS, REDIS, SCAN_WORKER
+from infra.services.postgres.replicated import SINGLE
+from tests.common.infra import variants
+from tests.common.infra.network import flow_table, peers_and_ports, policies
+from tests.common.infra.settings import load
 from tests.common.recording import RecordedResource, Recording
-from tests.common.stacks import read_config
+from tests.common.stacks import STORES, read_config
 
 
 def pods_of(stack: Recording) -> Iterator[tuple[str, dict[str, str]]]:
@@ -75,7 +66,7 @@ def test_dns_policy_allows_only_dns(namespace: str, each_stack: Recording) -> No
 
 
 def test_flow_table_matches_pods(each_stack: Recording) -> None:
-    kinds = policed(flow_table())
+    kinds = policed(flow_table(), namespaces.ALL)
     stack_pods = list(pods_of(each_stack))
     assert len(stack_pods) == len(kinds)
     for namespace, labels in stack_pods:
@@ -105,7 +96,7 @@ def test_ingress_and_egress_rules_are_symmetric(each_stack: Recording) -> None:
                     f"{namespace} {dict(labels)} {side}"
                 )
                 seen += 1
-    assert seen > 2 * len(USE_BROKER)
+    assert seen > 20
 
 
 def services_of(stack: Recording) -> Iterator[tuple[str, dict[str, str]]]:
@@ -143,12 +134,12 @@ def test_egress_selectors_match_service_selectors(stack: str, request: pytest.Fi
 
 def test_api_server_may_call_only_enabled_webhooks() -> None:
     ports = (9443,)
-    more = set(flow_table(topology_webhooks=True, kubernetes_api_cidrs="10.0.0.1/32")) - set(
-        flow_table(kubernetes_api_cidrs="10.0.0.1/32")
+    more = set(flow_table(topologyWebhooks=True, kubernetesApiCidrs="10.0.0.1/32")) - set(
+        flow_table(kubernetesApiCidrs="10.0.0.1/32")
     )
     assert more == {Flow(Addresses(("10.0.0.1/32",)), TOPOLOGY_OPERATOR, ports)}
-    through_pods = set(flow_table(topology_webhooks=True, webhook_namespace="kube-system")) - set(
-        flow_table(topology_webhooks=True)
+    through_pods = set(flow_table(topologyWebhooks=True, webhookNamespace="kube-system")) - set(
+        flow_table(topologyWebhooks=True)
     )
     assert through_pods == {Flow(Namespace("kube-system"), TOPOLOGY_OPERATOR, ports)}
 
@@ -174,9 +165,9 @@ def test_brokers_allow_rabbitmqctl_ports() -> None:
     ("changed", "expected"),
     [
         ({}, KUBE_DNS),
-        ({"dns_cidrs": "169.254.20.10/32"}, DnsServers((DNS, Addresses(("169.254.20.10/32",))), (53,))),
+        ({"dnsCidrs": "169.254.20.10/32"}, DnsServers((DNS, Addresses(("169.254.20.10/32",))), (53,))),
         (
-            {"dns_pods": "dns/example.org/dns=default, kube-system/k8s-app=node-local-dns", "dns_ports": "53, 5353"},
+            {"dnsPods": "dns/example.org/dns=default, kube-system/k8s-app=node-local-dns", "dnsPorts": "53, 5353"},
             DnsServers(
                 (
                     Pods("dns", "default", (("example.org/dns", "default"),)),
@@ -188,7 +179,8 @@ def test_brokers_allow_rabbitmqctl_ports() -> None:
     ],
 )
 def test_dns_servers_follow_settings(changed: dict[str, str], expected: DnsServers) -> None:
-    assert dns_servers(settings(**changed)) == expected
+    network = load(**changed).network
+    assert parse_dns_servers(network.dns_pods, network.dns_cidrs, network.dns_ports) == expected
 
 
 def test_dns_and_api_server_egress_follow_settings(variant: Recording) -> None:
@@ -228,7 +220,7 @@ def test_direction_without_flows_is_omitted_from_policy(each_stack: Recording) -
     assert "ingress" not in job, "the API server drops empty lists, which causes a permanent diff"
 
 
-USES = {"RABBITMQ_HOST": USE_BROKER, "REDIS_HOST": USE_REDIS, "POSTGRES_HOST": USE_POSTGRES}
+USES = {"RABBITMQ_HOST": 5672, "REDIS_HOST": 6379, "POSTGRES_HOST": 5432}
 
 
 @pytest.mark.parametrize("variable", USES)
@@ -238,7 +230,7 @@ def test_only_configured_clients_may_reach_server(variable: str, each_stack: Rec
         env = resource.spec["template"]["spec"]["containers"][0].get("env", ())
         if variable in {entry["name"] for entry in env}:
             configured.add(resource.name)
-    assert configured == {pods.name for pods in USES[variable]}
+    assert configured == {flow.client.name for flow in flow_table() if flow.ports == (USES[variable],)}
 
 
 def test_workloads_depend_on_network_policies(each_stack: Recording) -> None:
@@ -269,7 +261,7 @@ def is_default_deny(resource: RecordedResource) -> bool:
 def test_model_egress_follows_url(url: str, port: int, namespace: str | None) -> None:
     [flow] = [
         flow
-        for flow in flow_table(url, model_cidrs="192.0.2.0/24")
+        for flow in flow_table(modelBaseUrl=url, modelCidrs="192.0.2.0/24")
         if flow.client == SCAN_WORKER and flow.ports == (port,)
     ]
     assert flow.server == (Namespace(namespace) if namespace else Addresses(("192.0.2.0/24",)))
@@ -280,21 +272,23 @@ def test_model_egress_follows_url(url: str, port: int, namespace: str | None) ->
 )
 def test_model_service_egress_uses_pod_port(url: str, port: int) -> None:
     """Most network plugins see the pod's port. The others look it up in the Service."""
-    rows = [flow for flow in flow_table(url, model_pod_port=8000) if flow.client == SCAN_WORKER]
+    rows = [flow for flow in flow_table(modelBaseUrl=url, modelPodPort=8000) if flow.client == SCAN_WORKER]
     assert [flow for flow in rows if flow.server != INTERNET][-1].ports == (port,)
 
 
 def test_external_stores_are_allowed_by_cidr_and_not_scraped() -> None:
     outside = Addresses(("10.7.0.0/24",))
-    rows = flow_table(own_stores=False, store_cidrs="10.7.0.0/24")
+    rows = flow_table(**STORES, awsClusterName="eco2", storeCidrs="10.7.0.0/24")
     assert {flow.server for flow in rows if flow.ports in ((5432,), (6379,))} == {outside}
-    assert not {flow.server for flow in rows} & {REDIS, POSTGRES}
+    assert not {flow.server for flow in rows} & {REDIS, SINGLE}
 
 
 def test_existing_prometheus_gets_same_scrape_flows() -> None:
     own_flows = {(flow.server, flow.ports) for flow in flow_table() if flow.client == PROMETHEUS}
     other = {
-        (flow.server, flow.ports) for flow in flow_table(own_prometheus=False) if flow.client == Namespace("watch")
+        (flow.server, flow.ports)
+        for flow in flow_table(monitoringOperator=False, prometheusNamespace="watch")
+        if flow.client == Namespace("watch")
     }
     assert other == {
         (server, ports) for server, ports in own_flows if isinstance(server, Pods) and server.namespace != "monitoring"
@@ -303,7 +297,7 @@ def test_existing_prometheus_gets_same_scrape_flows() -> None:
 
 
 def test_external_gateway_may_call_api_and_authz() -> None:
-    more = set(flow_table(gateway_namespace="ingress")) - set(flow_table())
+    more = set(flow_table(gatewayNamespace="ingress")) - set(flow_table())
     assert {(flow.server.name, flow.ports) for flow in more if isinstance(flow.server, Pods)} == {
         ("scan-api", (8000,)),
         ("authz", (50052,)),
@@ -321,30 +315,30 @@ def test_character_admits_only_reward_worker_and_api() -> None:
 )
 def test_invalid_cidr_is_rejected(text: str, message: str) -> None:
     with pytest.raises(SettingsError, match=f"modelCidrs.*{message}"):
-        settings(model_cidrs=text)
+        load(modelCidrs=text)
 
 
 @pytest.mark.parametrize(
     ("changed", "message"),
     [
-        ({"kubernetes_api_ports": "https"}, "kubernetesApiPorts must be ports"),
-        ({"kubernetes_api_ports": ""}, "kubernetesApiPorts must be ports"),
-        ({"dns_ports": "53,70000"}, "dnsPorts must be ports"),
-        ({"dns_pods": "k8s-app=kube-dns"}, "dnsPods must be pod selectors such as kube-system/k8s-app=kube-dns"),
-        ({"dns_pods": ""}, "dnsPods must be pod selectors"),
-        ({"dns_cidrs": "169.254.20.10/8"}, "dnsCidrs.*host bits"),
-        ({"model_pod_port": -1}, "modelPodPort"),
+        ({"kubernetesApiPorts": "https"}, "kubernetesApiPorts must be ports"),
+        ({"kubernetesApiPorts": ""}, "kubernetesApiPorts must be ports"),
+        ({"dnsPorts": "53,70000"}, "dnsPorts must be ports"),
+        ({"dnsPods": "k8s-app=kube-dns"}, "dnsPods must be pod selectors such as kube-system/k8s-app=kube-dns"),
+        ({"dnsPods": ""}, "dnsPods must be pod selectors"),
+        ({"dnsCidrs": "169.254.20.10/8"}, "dnsCidrs.*host bits"),
+        ({"modelPodPort": -1}, "modelPodPort"),
     ],
 )
 def test_invalid_port_or_pod_selector_is_rejected(changed: dict[str, Any], message: str) -> None:
     with pytest.raises(SettingsError, match=message):
-        settings(**changed)
+        load(**changed)
 
 
 def test_cidrs_are_comma_separated() -> None:
     assert cidrs("clientCidrs", "10.0.0.0/8, 192.0.2.1/32") == ("10.0.0.0/8", "192.0.2.1/32")
 
 
-@pytest.mark.parametrize(("issuer", "ranges"), [("https://issuer.example", ""), ("", "0.0.0.0/0")])
-def test_open_gateway_admits_pods_by_selector_for_cilium(issuer: str, ranges: str) -> None:
-    assert Flow(EVERY_NAMESPACE, GATEWAY, (8080,)) in flow_table(issuer=issuer, client_cidrs=ranges)
+@pytest.mark.parametrize("overlay", [variants.WITH_TOKENS, {"clientCidrs": "0.0.0.0/0"}])
+def test_open_gateway_admits_pods_by_selector_for_cilium(overlay: dict[str, str]) -> None:
+    assert Flow(EVERY_NAMESPACE, GATEWAY, (8080,)) in flow_table(**overlay)
