@@ -7,14 +7,13 @@ the manifests before you commit the change. The checksum of an earlier default r
 """
 
 import argparse
-import codecs
 import re
 import sys
 from pathlib import Path
 
-import yaml
-
-from eco2._project.stack_file import CLUSTER, PROMETHEUS, TOPOLOGY, find_stack_file, manifests_to_pin
+from eco2._base.errors import CliError
+from eco2._base.text import read_unicode
+from eco2._project.stack_file import CLUSTER, PROMETHEUS, TOPOLOGY, find_stack_file, manifests_to_pin, read_stack_file
 
 from .library.kubernetes.manifests import PROJECT_ROOT, Manifest, ManifestError, digest, find_project_root
 from .library.settings.keys import defaults
@@ -25,36 +24,20 @@ PINNED_KEYS = (CLUSTER, TOPOLOGY, PROMETHEUS)
 def pin(stack: str, root: Path = PROJECT_ROOT) -> dict[str, str]:
     """Writes the checksums of the manifests that the stack reads into ``Pulumi.<stack>.yaml``, and returns them."""
     stack_file = find_stack_file(root, stack)
-    schema = yaml.safe_load((root / "Pulumi.yaml").read_text()).get("config") or {}
-    text, encoding = typed(stack_file)
-    values = (yaml.safe_load(text) or {}).get("config") or {}
+    schema = read_stack_file(root / "Pulumi.yaml").get("config") or {}
+    values = read_stack_file(stack_file).get("config") or {}
     checksums = {}
     for key in manifests_to_pin(values):
         location = values.get(f"eco2:{key}", schema[key]["default"] if key in schema else defaults()[key])
         pinned = values.get(f"eco2:{key}Sha256") or schema.get(f"{key}Sha256", {}).get("default", "")
         checksums[f"{key}Sha256"] = digest(Manifest(key, location, pinned, root).fetch())
+    text, encoding = read_unicode(stack_file)
     line_end = "\r\n" if "\r\n" in text else "\n"
     text = text.replace("\r\n", "\n")
     for key, checksum in checksums.items():
         text = with_value(text, f"eco2:{key}", checksum)
     stack_file.write_text(text, encoding, newline=line_end)
     return checksums
-
-
-def typed(stack_file: Path) -> tuple[str, str]:
-    """Returns a stack file's text and encoding. Raises ``ManifestError`` if it is not valid YAML."""
-    content = stack_file.read_bytes()
-    marks = {codecs.BOM_UTF16_LE: "utf-16", codecs.BOM_UTF16_BE: "utf-16", codecs.BOM_UTF8: "utf-8-sig"}
-    encoding = next((name for mark, name in marks.items() if content.startswith(mark)), "utf-8")
-    try:
-        text = content.decode(encoding)
-        yaml.safe_load(text)
-    except UnicodeDecodeError as error:
-        line = content.count(b"\n", 0, error.start) + 1
-        raise ManifestError(f"{stack_file}, line {line}: this is not UTF-8. Save the file in that encoding.") from None
-    except yaml.YAMLError as error:
-        raise ManifestError(f"{stack_file} is not valid YAML: {error}") from None
-    return text, encoding
 
 
 def with_value(stack_file: str, key: str, value: str) -> str:
@@ -76,7 +59,7 @@ def main() -> None:
     stack = parser.parse_args().stack
     try:
         checksums = pin(stack, find_project_root())
-    except (ManifestError, OSError) as error:
+    except (CliError, ManifestError, OSError) as error:
         sys.exit(str(error))
     sys.stdout.writelines(f"{key}: {checksum}\n" for key, checksum in checksums.items())
 

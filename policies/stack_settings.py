@@ -27,7 +27,7 @@ def list_stack_names() -> list[str]:
 
 def load_settings(stack: str) -> Mapping[str, Mapping[str, Any]]:
     """Returns a stack's settings, keyed by rule name. A level is under ``enforcementLevel``."""
-    content: dict[str, Any] = json.loads((FOLDER / f"{stack}.json").read_text())
+    content: dict[str, Any] = json.loads((FOLDER / f"{stack}.json").read_bytes())
     return {rule: choice if isinstance(choice, dict) else {LEVEL: choice} for rule, choice in content.items()}
 
 

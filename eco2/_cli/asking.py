@@ -1,7 +1,7 @@
 """Prompts the user. Without a terminal, it collects the options that would answer the questions."""
 
-import codecs
 import getpass
+import json
 import os
 import sys
 from collections.abc import Sequence
@@ -10,6 +10,7 @@ from pathlib import Path
 
 from eco2._base.console import say
 from eco2._base.errors import CliError
+from eco2._base.text import decode
 
 _LARGEST_FILE = 64 * 1024
 
@@ -100,6 +101,8 @@ def _read_input(prompt: str, *, is_hidden: bool = False) -> str:
 
 def read_file_or_stdin(name: str, flag: str) -> str:
     """Reads a UTF-8 or UTF-16 file, or stdin if the name is "-". Raises ``CliError``."""
+    # Errors omit the name: the user may have passed the secret itself by mistake.
+    subject = f"The file passed to {flag}"
     try:
         if name != "-":
             with Path(name).expanduser().open("rb") as file:
@@ -108,13 +111,10 @@ def read_file_or_stdin(name: str, flag: str) -> str:
             content = _read_input(f"{flag}: ", is_hidden=True).encode()
         else:
             content = sys.stdin.buffer.read(_LARGEST_FILE + 1)
-        is_wide = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-        text = content.decode("utf-16" if is_wide else "utf-8-sig").strip()
     except OSError as error:
-        # Omit the name: the user may have passed the secret itself by mistake.
-        raise CliError(f"The file passed to {flag} cannot be read: {error.strerror}.") from None
-    except UnicodeDecodeError:
-        raise CliError(f"The file passed to {flag} is not UTF-8 or UTF-16 text.") from None
-    if not text or len(content) > _LARGEST_FILE:
-        raise CliError(f"The file passed to {flag} is {'too large' if text else 'empty'}.")
+        raise CliError(f"{subject} cannot be read: {error.strerror}.") from None
+    if len(content) > _LARGEST_FILE:
+        raise CliError(f"{subject} is too large.")
+    if not (text := decode(content, subject, json.detect_encoding(content)).strip()):
+        raise CliError(f"{subject} is empty.")
     return text

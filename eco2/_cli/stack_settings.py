@@ -5,8 +5,8 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
+from eco2._base.text import read_unicode
 from eco2._cli.stack import Stack
-from infra.manifests import typed
 
 
 def write_stack_settings(
@@ -16,7 +16,7 @@ def write_stack_settings(
     with tempfile.TemporaryDirectory() as folder:
         copy = Path(folder, stack.file.name)
         # Pulumi would add empty lines to the comments of a file with CRLF line endings.
-        text, encoding = typed(stack.file) if stack.file.is_file() else ("", "utf-8")
+        text, encoding = read_unicode(stack.file)
         if text:
             copy.write_bytes(text.replace("\r\n", "\n").encode())
         pulumi = replace(stack.pulumi, file=copy).with_variables(environment)

@@ -109,7 +109,7 @@ class Workspace:
         ``more_secrets`` holds the secrets that only some stacks have, by key.
         """
         content = merge_stack_file(self.read_source(), values, self._ensure_encrypted_secrets(more_secrets or {}))
-        self.stack_file.write_text(yaml.safe_dump(content, sort_keys=False, allow_unicode=True))
+        self.stack_file.write_text(yaml.safe_dump(content, sort_keys=False, allow_unicode=True), "utf-8")
 
     def _ensure_encrypted_secrets(self, extra: Mapping[str, str]) -> dict[str, Any]:
         """Return the stack's salt and secrets, creating any that are missing."""
@@ -117,7 +117,7 @@ class Workspace:
         project = file.parent
         if not file.exists():
             project.mkdir(exist_ok=True)
-            name = yaml.safe_load((self.checkout.project / "Pulumi.yaml").read_text())["name"]
+            name = read_stack_file(self.checkout.project / "Pulumi.yaml")["name"]
             (project / "Pulumi.yaml").write_text(yaml.safe_dump({"name": name, "runtime": "python"}))
             # Selecting the stack would leave one file per preview in an installed Pulumi's home.
             self.scratch_pulumi.run("stack", "init", "--no-select")
@@ -129,7 +129,7 @@ class Workspace:
         first = {value: key for key, value in reversed(missing.items())}
         for value, key in first.items():
             self.scratch_pulumi.run("config", "set", "--secret", key, stdin=value)
-        content: dict[str, Any] = yaml.safe_load(file.read_text())
+        content = read_stack_file(file)
         config = content["config"] | {key: content["config"][first[missing[key]]] for key in missing}
         # A stack without backups would reject the backup keys.
         unused = {f"{NAMESPACE}:{key}" for key in BACKUP_SECRETS} - given.keys()

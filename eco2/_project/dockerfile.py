@@ -7,6 +7,8 @@ import shlex
 from collections.abc import Iterator
 from pathlib import Path, PurePosixPath
 
+from eco2._base.text import read_text
+
 _EVERYTHING = "."
 _COMMENT = re.compile(r"(?m)^[ \t]*(#.*)?\n")
 _INSTRUCTION = re.compile(r"(?im)^[ \t]*(?:ONBUILD[ \t]+)?(COPY|ADD|RUN)[ \t]+((?:--\S+[ \t]+)*)(.*)")
@@ -19,7 +21,7 @@ class DockerfileSources:
     """The paths that COPY, ADD and the bind mounts of RUN name. In doubt, a file counts as read."""
 
     def __init__(self, context: Path, dockerfile: Path) -> None:
-        text = dockerfile.read_text("utf-8-sig", "replace")
+        text = read_text(dockerfile, errors="surrogateescape").replace("\r\n", "\n")
         self.patterns = [_normalize(source) for source in _list_sources(text)]
         # A link can lead anywhere in the context.
         self._reads_everything = (

@@ -8,6 +8,7 @@ from typing import Any
 
 from eco2._base.errors import CliError
 from eco2._base.paths import get_cache_root
+from eco2._base.text import read_unicode
 
 _REGISTRIES = "limit-image-registries"
 
@@ -20,13 +21,9 @@ def find_packs(project: Path, stack: str) -> dict[Path, Path]:
 
 def read_configuration(file: Path) -> dict[str, Any]:
     """Return the rules in a pack's configuration, which may be missing or empty. Raises ``CliError``."""
-    content = file.read_bytes() if file.is_file() else b""
+    text, _ = read_unicode(file)
     try:
-        text = content.decode(json.detect_encoding(content))
         rules = json.loads(text) if text.strip() else {}
-    except UnicodeDecodeError as error:
-        line = content.count(b"\n", 0, error.start) + 1
-        raise CliError(f"{file}:{line}: invalid character. Save the file as UTF-8") from None
     except json.JSONDecodeError as error:
         raise CliError(
             f"{file}:{error.lineno}: invalid JSON: {error.msg}. JSON allows no comments or trailing commas"

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from eco2._base.errors import CliError
+from eco2._base.text import EncodingError
 from eco2._project.stack_file import read_stack_file
 
 
@@ -69,24 +70,21 @@ def _parse_program_files(folder: Path) -> list[ast.AST]:
     """
     main = folder / read_stack_file(folder / "Pulumi.yaml").get("main", ".")
     nodes: list[ast.AST] = []
-    errors: dict[Path, str] = {}
+    errors: dict[Path, CliError] = {}
     for file in [main] if main.is_file() else sorted(main.glob("[!.]*.py")):
+        code = file.read_bytes()
+        # For UTF-16, Python's own error mentions only "null bytes".
+        if b"\0" in code:
+            errors[file] = EncodingError(file)
+            continue
         try:
-            nodes += ast.walk(ast.parse(_parse_source(file), file))
+            nodes += ast.walk(ast.parse(code, file))
         except SyntaxError as error:
-            errors[file] = f"{file}, line {error.lineno or 1}: {error.msg}"
-    for file, message in errors.items():
+            errors[file] = CliError(f"{file}, line {error.lineno or 1}: {error.msg}")
+    for file, failure in errors.items():
         if file == main or file.stem in {"__main__", *_list_imported_names(nodes)}:
-            raise CliError(message)
+            raise failure
     return nodes
-
-
-def _parse_source(file: Path) -> bytes:
-    """Raises ``SyntaxError`` for UTF-16, which Windows PowerShell writes and Python does not read."""
-    code = file.read_bytes()
-    if b"\0" in code:
-        raise SyntaxError("this is not UTF-8; save the file in that encoding")
-    return code
 
 
 def _list_imported_names(nodes: list[ast.AST]) -> Iterator[str]:

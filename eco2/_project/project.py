@@ -14,11 +14,12 @@ import yaml
 from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import EXAMPLES, Checkout
-from eco2._base.text import read_ignore_file
+from eco2._base.text import read_ignore_file, read_text
 from eco2._project import imports, own_app, policy_packs, program_code, requirements, workflow
 from eco2._project.build_context import find_ignore_file
 from eco2._project.private_files import GIT_IGNORED, PRIVATE_FILES
 from eco2._project.requirements import PACK
+from eco2._project.requirements_file import RequirementsFile
 from eco2._project.stack_file import read_stack_file
 from eco2._project.wheel import Wheel
 
@@ -49,6 +50,11 @@ def update_project(checkout: Checkout, folder: Path) -> list[Path]:
         raise CliError(f"{folder} has no Pulumi.yaml. Pass the project's folder, or omit --update to create a project")
     if folder.resolve() == checkout.root:
         raise CliError(f"{folder} is a checkout of Eco², which deploys its own code. Update it with Git")
+    # Refuse an unreadable file before the first write.
+    for name in ("Pulumi.yaml", PACK):
+        read_text(folder / name)
+    RequirementsFile(requirements.get_requirements_path(folder))
+    _check_ignore_files(folder, has_image=(folder / _DOCKERFILE).is_file())
     files = _pin_wheel(folder, Wheel.from_package(checkout), aws=program_code.uses_name(folder, "settings.load"))
     _add_lines(folder / ".gitignore", *GIT_IGNORED)
     files += _prefix_imports(checkout, folder)
@@ -115,9 +121,7 @@ def create_project(checkout: Checkout, destination: Path, example: str, name: st
             f"{destination} already has {', '.join(existing)}, so nothing was written. Choose another folder{hint}"
         )
     # Refuse an unreadable ignore file now, because a second attempt would fail on the files of the first.
-    read_ignore_file(destination / ".gitignore")
-    if has_image:
-        read_ignore_file(find_ignore_file(destination))
+    _check_ignore_files(destination, has_image=has_image)
     for file in [*texts, *copies]:
         (destination / file).parent.mkdir(parents=True, exist_ok=True)
     for file, original in copies.items():
@@ -160,6 +164,12 @@ def _pin_wheel(folder: Path, wheel: Wheel, *, aws: bool) -> list[Path]:
     if (folder / _DOCKERFILE).is_file():
         _add_lines(find_ignore_file(folder), "*/.venv")
     return [file.relative_to(folder) for file in files]
+
+
+def _check_ignore_files(folder: Path, *, has_image: bool) -> None:
+    read_ignore_file(folder / ".gitignore")
+    if has_image:
+        read_ignore_file(find_ignore_file(folder))
 
 
 def _add_lines(file: Path, *lines: str) -> None:

@@ -1,6 +1,5 @@
 """Reads and edits a user's requirements file, and keeps every byte that an edit does not concern."""
 
-import codecs
 import re
 from collections.abc import Iterator
 from contextlib import suppress
@@ -13,9 +12,8 @@ from packaging.requirements import InvalidRequirement, Requirement
 from packaging.specifiers import SpecifierSet
 from packaging.utils import canonicalize_name
 
-_BOM = "\ufeff"
-_UTF_16 = {codecs.BOM_UTF16_LE: "utf-16-le", codecs.BOM_UTF16_BE: "utf-16-be"}
-"""Windows PowerShell writes UTF-16, which pip accepts."""
+from eco2._base.text import read_unicode
+
 _LINE = re.compile(r"(?:[^#\r\n]*\\\r?\n)*[^\r\n]*")
 """A line with its continuation lines."""
 _ECO2 = re.compile(r"(?i)(?:(?:-e|--editable)[ =]+)?(?:\S*(?:[/\\]|#egg=))?eco2[-_.]async(?:-\d|(?![\w./-]))")
@@ -42,12 +40,9 @@ class RequirementsFile:
     """A file that may be missing. Changes take effect with ``save``."""
 
     def __init__(self, path: Path) -> None:
-        data = path.read_bytes() if path.is_file() else b""
         self._path = path
-        self._encoding = _UTF_16.get(data[:2], "utf-8")
-        text = data.decode(self._encoding, "surrogateescape" if self._encoding == "utf-8" else "replace")
-        self._bom = _BOM * text.startswith(_BOM)
-        self.text = text.removeprefix(_BOM)
+        # pip also reads UTF-16, and falls back to the system's encoding.
+        self.text, self._encoding = read_unicode(path, errors="surrogateescape")
 
     def find(self, name: str) -> Iterator[Requirement]:
         """Yield a package's requirements, without following ``-r`` lines."""
@@ -81,7 +76,7 @@ class RequirementsFile:
             self.append(f"./{wheel.name}{digest}")
 
     def save(self) -> None:
-        self._path.write_bytes((self._bom + self.text).encode(self._encoding, "surrogateescape"))
+        self._path.write_bytes(self.text.encode(self._encoding, "surrogateescape"))
 
 
 def list_entries(file: Path, parents: tuple[Path, ...] = ()) -> list[Entry]:

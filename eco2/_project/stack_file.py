@@ -7,6 +7,7 @@ from typing import Any
 import yaml
 
 from eco2._base.errors import CliError
+from eco2._base.text import EncodingError
 from eco2._libyaml import SafeLoader
 
 NAMESPACE = "eco2"
@@ -32,17 +33,17 @@ POSTGRES = "postgresOperatorManifest"
 def read_stack_file(file: Path) -> dict[str, Any]:
     """Returns a stack file's content. It accepts UTF-8 and UTF-16, with any line endings.
 
-    Raises ``CliError`` with the line and the cause if the file is invalid.
+    Raises ``CliError`` with the cause if the file is invalid.
     """
-    typed = file.read_bytes()
     try:
-        content = _parse_yaml(typed) or {}
+        content = _parse_yaml(file.read_bytes()) or {}
     except yaml.MarkedYAMLError as error:
         location = f", line {error.problem_mark.line + 1}" if error.problem_mark else ""
         raise CliError(f"{file}{location}: {error.problem}") from None
     except yaml.reader.ReaderError as error:
-        line = typed.count(b"\n", 0, error.position) + 1
-        raise CliError(f"{file}, line {line}: this is not UTF-8; save the file in that encoding") from None
+        if error.encoding == "unicode" and error.character:
+            raise CliError(f"{file} contains the control character U+{error.character:04X}. Remove it") from None
+        raise EncodingError(file) from None
     if not isinstance(content, dict) or not isinstance(content.get("config") or {}, dict):
         raise CliError(
             f"{file} is not a valid stack file. Put settings below `config:`, as in `  {NAMESPACE}:apiReplicas: 2`"

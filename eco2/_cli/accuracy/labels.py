@@ -1,14 +1,13 @@
 """Reads the accepted categories of each photo from a folder's labels.csv, or from the names of its subfolders."""
 
-import codecs
 import csv
 import io
 import unicodedata
 from collections.abc import Collection, Iterator
-from contextlib import suppress
 from pathlib import Path
 
 from eco2._base.errors import CliError
+from eco2._base.text import EncodingError, decode, read_unicode
 
 NO_WASTE = "미분류"
 
@@ -106,9 +105,8 @@ def _parse_rows(text: str) -> Iterator[tuple[int, str, str]]:
 
 def _decode_table(table: Path) -> str:
     """Decodes the table. Excel writes CP949 on Korean Windows, and UTF-16 for "Unicode text"."""
-    content = table.read_bytes()
-    is_utf16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    for encoding in ("utf-16",) if is_utf16 else ("utf-8-sig", "cp949"):
-        with suppress(UnicodeDecodeError):
-            return content.decode(encoding)
-    raise CliError(f"{table} is not UTF-8: save it in that encoding")
+    try:
+        return read_unicode(table)[0]
+    except EncodingError:
+        # A wrong guess is noticed, because each label must be a category and each file must exist.
+        return decode(table.read_bytes(), table, "cp949")

@@ -19,7 +19,7 @@ def read_passed_settings(workspace: Workspace) -> dict[str, str]:
 
     def describe(value: str) -> str:
         is_copy = value.startswith(str(workspace.checkout.manifests))
-        return content_hash(Path(value).read_text("utf-8")) if is_copy else value
+        return content_hash(Path(value)) if is_copy else value
 
     config = add_declared_settings(workspace.checkout, read_stack_file(workspace.stack_file)["config"])
     return {key: describe(str(value)) for key, value in config.items()}

@@ -1,5 +1,6 @@
 """Finds the edits with which a pull request changes its own check."""
 
+import json
 import re
 from collections.abc import Iterator
 from contextlib import suppress
@@ -52,7 +53,9 @@ def _list_report_code(head: Path) -> Iterator[Path]:
 
 
 def _read_text(file: Path) -> str:
-    return file.read_text("utf-8-sig", errors="replace") if file.is_file() else ""
+    """Refuses no file, because a pull request cannot fix its base. Invalid bytes stay visible as escapes."""
+    content = file.read_bytes() if file.is_file() else b""
+    return content.decode(json.detect_encoding(content), "backslashreplace")
 
 
 def _read_yaml(file: Path) -> object:

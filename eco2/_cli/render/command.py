@@ -67,7 +67,7 @@ def render_stack(checkout: Checkout, options: RenderOptions) -> None:
         project = read_stack_file(temporary.project / "Pulumi.yaml")["name"]
     if any(resource.type == SCAN for resource in resources):
         _check_rendered_load_balancer(options.out, values.get("eco2:apiServiceType", ""))
-    schema = yaml.safe_load((checkout.root / "Pulumi.yaml").read_text())["config"]
+    schema = read_stack_file(checkout.root / "Pulumi.yaml")["config"]
     descriptions = dict.fromkeys(program_secrets(stack_config), "A secret setting of your program")
     files = build_output_files(resources, descriptions | {key: schema[key]["description"] for key in needed})
     chosen = {key: value for key, value in left_open.items() if key not in options.settings}
@@ -99,7 +99,7 @@ def preview_plan(workspace: Workspace) -> list[PlannedResource]:
     outcome = workspace.pulumi.with_variables(secrets.PASSWORD_MARKER_ENV).operate("preview", *options)
     if outcome.code:
         raise CliError(plan.read_preview_errors(outcome.output) or f"the preview has failed:\n{outcome.last_lines}")
-    return plan.parse_plan(saved.read_text())
+    return plan.parse_plan(saved.read_text("utf-8"))
 
 
 def build_output_files(resources: Sequence[PlannedResource], descriptions: Mapping[str, str]) -> dict[str, str]:

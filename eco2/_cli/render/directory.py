@@ -8,6 +8,7 @@ from typing import Any
 import yaml
 
 from eco2._base.errors import CliError
+from eco2._base.text import read_text
 from eco2._libyaml import SafeDumper
 
 LISTING = ".rendered"
@@ -59,7 +60,7 @@ def sync_directory(directory: Path, files: Mapping[str, str]) -> None:
     _write_listing(directory, before | files.keys())
     for name, text in files.items():
         (directory / name).parent.mkdir(exist_ok=True)
-        (directory / name).write_text(text)
+        (directory / name).write_text(text, "utf-8")
     for name in before - files.keys():
         (directory / name).unlink(missing_ok=True)
     for folder in {(directory / name).parent for name in before - files.keys()} - {directory}:
@@ -78,7 +79,7 @@ def _read_listing(directory: Path) -> set[str]:
         if any(directory.iterdir()):
             raise CliError(f"{directory} is not empty and was not made by this command: choose another, or empty it")
         return set()
-    names = set(listing.read_text().split("\n")) - {""}
+    names = set(read_text(listing).splitlines()) - {""}
     outside = sorted(name for name in names if Path(name).is_absolute() or ".." in Path(name).parts)
     if outside:
         raise CliError(f"{listing} lists files outside its directory: {', '.join(outside)}")
@@ -86,4 +87,4 @@ def _read_listing(directory: Path) -> set[str]:
 
 
 def _write_listing(directory: Path, names: Iterable[str]) -> None:
-    (directory / LISTING).write_text("".join(f"{name}\n" for name in sorted(names)))
+    (directory / LISTING).write_text("".join(f"{name}\n" for name in sorted(names)), "utf-8")

@@ -7,13 +7,12 @@ from pathlib import Path
 from statistics import mean
 from typing import Any
 
-from eco2._base.errors import CliError
 from eco2._cli.images.registry import Reference
 from eco2._cli.preflight.nodes import creates_storage_class, find_application_nodes, may_add_nodes
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError
-from eco2._project.policy_packs import write_configuration
+from eco2._project.policy_packs import read_configuration, write_configuration
 from infra.library.kubernetes.resources import amount
 
 _LEVEL = "enforcementLevel"
@@ -28,17 +27,8 @@ class PolicyFile:
     def __init__(self, stack: Stack) -> None:
         self.path = Path("policies", f"{stack.name.rpartition('/')[2]}.json")
         self._file = stack.folder / self.path
-        self._before = self._read_rules()
-        self._rules = self._read_rules()
-
-    def _read_rules(self) -> dict[str, Any]:
-        try:
-            rules = json.loads(self._file.read_bytes()) if self._file.is_file() else {}
-        except ValueError as error:
-            raise CliError(f"{self._file} is not valid JSON: {error}") from None
-        if not isinstance(rules, dict):
-            raise CliError(f"{self._file} must be an object with the names of rules as its keys.")
-        return rules
+        self._before = read_configuration(self._file)
+        self._rules = read_configuration(self._file)
 
     def update_from_plan(self, plan: SetupPlan, cluster: ClusterClient, built: Iterable[str]) -> None:
         if not self._file.is_file():

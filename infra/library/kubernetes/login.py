@@ -88,17 +88,24 @@ def log_in(kubeconfig: str, context: str, cluster: str) -> Session:
 def _read_files(kubeconfig: str) -> list[tuple[Entry, Path]]:
     """Returns each file with the folder at which its relative paths start."""
     if not kubeconfig:
-        return [(_parse(file.read_text("utf-8")), file.parent) for file in list_ambient_files()]
-    text = kubeconfig if is_content(kubeconfig) else Path(kubeconfig).expanduser().read_text("utf-8")
-    return [(_parse(text), Path())]
+        return [(_read_file(file), file.parent) for file in list_ambient_files()]
+    content = _parse(kubeconfig) if is_content(kubeconfig) else _read_file(Path(kubeconfig).expanduser())
+    return [(content, Path())]
 
 
-def _parse(text: str) -> Entry:
+def _read_file(file: Path) -> Entry:
+    try:
+        return _parse(file.read_bytes())
+    except yaml.reader.ReaderError:
+        raise LoginError(f"{file} is not UTF-8: save it in that encoding") from None
+
+
+def _parse(content: str | bytes) -> Entry:
     """Tries JSON first, because YAML forbids indentation with tabs."""
     try:
-        return dict(json.loads(text))
+        return dict(json.loads(content))
     except ValueError:
-        return dict(yaml.safe_load(text) or {})
+        return dict(yaml.safe_load(content) or {})
 
 
 def _select_context(files: list[tuple[Entry, Path]], context: str, cluster: str) -> _Context | None:

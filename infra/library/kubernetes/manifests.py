@@ -61,11 +61,13 @@ class Manifest:
     cache: Path = CACHE
 
     def objects(self) -> list[KubernetesObject]:
-        """Returns the parsed objects. Raises ``ManifestError`` if the manifest is missing, too large, or fails its
-        checksum.
+        """Returns the parsed objects. Raises ``ManifestError`` if the manifest is missing, too large, invalid, or
+        fails its checksum.
         """
-        documents = yaml.load_all(self.verified(), Loader=Loader)
-        return [document for document in documents if document]
+        try:
+            return [document for document in yaml.load_all(self.verified(), Loader=Loader) if document]
+        except yaml.YAMLError as error:
+            raise ManifestError(f"{self.location} is not valid YAML: {error}") from None
 
     def verified(self) -> bytes:
         if not self.sha256:

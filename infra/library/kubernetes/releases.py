@@ -1,5 +1,6 @@
 """Reads an operator's version, metrics port and webhook port from its manifest."""
 
+import json
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -56,8 +57,9 @@ def full_image_version(image: str) -> str:
 
 def read_manifest_version(manifest: Manifest) -> str:
     """Returns the version of the manifest's image, or "". It skips the slow YAML parser. Raises ``ManifestError``."""
-    image = re.search(rb"(?m)^[ -]+image: (\S+:\S+)", manifest.verified())
-    return full_image_version(image[1].decode()) if image else ""
+    body = manifest.verified()
+    image = re.search(r"(?m)^[ -]+image: (\S+:\S+)", body.decode(json.detect_encoding(body), "replace"))
+    return full_image_version(image[1]) if image else ""
 
 
 def parse_release(key: str, objects: Sequence[KubernetesObject], *, with_cert_manager: bool) -> OperatorRelease:

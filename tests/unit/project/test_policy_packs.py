@@ -22,11 +22,11 @@ def test_pulumi_gets_no_byte_order_mark(tmp_path: Path, monkeypatch: pytest.Monk
     [
         (b'{\n"all": "advisory",}', ":2: invalid JSON"),
         (b"{\n\n// A comment.\n}", ":3: invalid JSON"),
-        (b'{\n"caf\xe9": {}}', ":2: invalid character"),
+        (b'{\n"caf\xe9": {}}', " is not UTF-8"),
         (b"[]", " must be a JSON object"),
     ],
 )
-def test_error_names_the_file_and_line(tmp_path: Path, content: bytes, message: str) -> None:
+def test_error_names_the_file_and_cause(tmp_path: Path, content: bytes, message: str) -> None:
     file = tmp_path / "dev.json"
     file.write_bytes(content)
     with pytest.raises(CliError, match=rf"dev\.json{message}"):

@@ -67,5 +67,5 @@ def test_unimported_broken_file_is_ignored(tmp_path: Path) -> None:
 def test_program_in_utf_16_is_refused_with_the_cause(tmp_path: Path) -> None:
     create_project(Checkout.locate_current(), tmp_path, "celery")
     (tmp_path / "stacks" / "__main__.py").write_text("import eco2\n", "utf-16")
-    with pytest.raises(CliError, match=r"__main__\.py, line 1: this is not UTF-8"):
+    with pytest.raises(CliError, match=r"__main__\.py is not UTF-8"):
         uses_name(tmp_path, "Scale")

@@ -182,6 +182,21 @@ def test_module_that_hides_the_client_is_reported(server: Server, monkeypatch) -
         read_namespace(connect(server.kubeconfig()))
 
 
+@pytest.mark.parametrize("dump", [json.dumps, yaml.safe_dump])
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_kubeconfig_saved_on_windows_is_read(server: Server, tmp_path: Path, dump, encoding: str) -> None:
+    file = tmp_path / "kubeconfig"
+    file.write_text(dump(server.kubeconfig()), encoding, newline="\r\n")
+    assert read_namespace(connect(str(file))) == NAMESPACE
+
+
+def test_kubeconfig_in_cp949_is_refused_with_the_cause(server: Server, tmp_path: Path) -> None:
+    file = tmp_path / "kubeconfig"
+    file.write_text(f"# 우리 것\n{yaml.safe_dump(server.kubeconfig())}", "cp949")
+    with pytest.raises(ClusterReadError, match=f"{file} is not UTF-8"):
+        read_namespace(connect(str(file)))
+
+
 def test_errors_omit_credentials(server: Server) -> None:
     for kubeconfig in (f"users:\n- token: {TOKEN}: [", server.kubeconfig({"token": f"{TOKEN}\nmore"})):
         with pytest.raises(ClusterReadError, match="malformed") as raised:

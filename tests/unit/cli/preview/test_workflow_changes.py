@@ -60,3 +60,11 @@ def test_edit_of_the_check_needs_a_review(tmp_path: Path, name: str, old: str, n
 )
 def test_comment_or_unrelated_workflow_is_no_change(tmp_path: Path, name: str, old: str, new: str) -> None:
     assert describe_edit(tmp_path, name, old, new).startswith("No changes")
+
+
+def test_edit_of_workflow_in_utf16_is_flagged(tmp_path: Path) -> None:
+    for side, command in (("base", "eco2 preview"), ("head", "exit")):
+        (file := tmp_path / side / CHECK).parent.mkdir(parents=True)
+        file.write_text(f"run: {command}\n", "utf-16", newline="\r\n")
+    workflows.add_changes(report := Report("stack dev"), tmp_path / "base", tmp_path / "head")
+    assert '"eco2 preview" -> "exit"' in report.text()

@@ -6,8 +6,10 @@ from pathlib import Path
 import pytest
 import yaml
 
+from eco2._base.errors import CliError
 from infra.library.kubernetes import manifests
 from infra.library.kubernetes.manifests import Manifest, ManifestError
+from infra.library.kubernetes.releases import read_manifest_version
 from infra.manifests import PINNED_KEYS, main, pin, with_value
 
 BODY = b"kind: A\n---\n\n---\nkind: B\n"
@@ -107,7 +109,7 @@ def test_pinning_again_replaces_the_old_checksum() -> None:
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_pinning_preserves_stack_file_format(encoding: str, line_end: str, file: Path) -> None:
     schema = {key: f"  {key}:\n    default: operator.yaml\n" for key in PINNED_KEYS}
-    (file.parent / "Pulumi.yaml").write_text("config:\n" + "".join(schema.values()))
+    (file.parent / "Pulumi.yaml").write_text("config:\n" + "".join(schema.values()), encoding)
     stack_file = file.parent / "Pulumi.mine.yaml"
     before = "config:\n    # 우리 것\n    eco2:b: x\n".replace("\n", line_end)
     stack_file.write_bytes(before.encode(encoding))
@@ -127,13 +129,28 @@ def test_pinning_adds_missing_config_section() -> None:
 
 @pytest.mark.parametrize(
     ("typed", "message"),
-    [("config:\n  # 우리 것\n".encode("cp949"), "line 2: this is not UTF-8"), (b"config:\n\ta: b\n", "line 2")],
+    [("config:\n  # 우리 것\n".encode("cp949"), "is not UTF-8"), (b"config:\n\ta: b\n", "line 2")],
 )
-def test_invalid_stack_file_is_reported_with_line(typed: bytes, message: str, file: Path) -> None:
+def test_invalid_stack_file_is_reported_with_cause(typed: bytes, message: str, file: Path) -> None:
     (file.parent / "Pulumi.yaml").write_text("config: {}\n")
     (file.parent / "Pulumi.mine.yaml").write_bytes(typed)
-    with pytest.raises(ManifestError, match=rf"(?s)Pulumi\.mine\.yaml.*{message}"):
+    with pytest.raises(CliError, match=rf"Pulumi\.mine\.yaml.*{message}"):
         pin("mine", file.parent)
+
+
+def test_manifest_in_utf16_is_read(tmp_path: Path) -> None:
+    body = "spec:\r\n  image: operator:1.2.3\r\n".encode("utf-16")
+    (tmp_path / "x.yaml").write_bytes(body)
+    pinned = manifest("x.yaml", hashlib.sha256(body).hexdigest(), tmp_path)
+    assert pinned.objects() == [{"spec": {"image": "operator:1.2.3"}}]
+    assert read_manifest_version(pinned) == "1.2.3"
+
+
+def test_manifest_in_cp949_is_refused_with_the_cause(tmp_path: Path) -> None:
+    body = "# 우리 것\n".encode("cp949")
+    (tmp_path / "x.yaml").write_bytes(body)
+    with pytest.raises(ManifestError, match=r"(?i)x\.yaml is not valid YAML.*UTF-8"):
+        manifest("x.yaml", hashlib.sha256(body).hexdigest(), tmp_path).objects()
 
 
 def test_yaml_equals_sign_parses_as_string(tmp_path: Path) -> None:
