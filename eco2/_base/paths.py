@@ -22,9 +22,6 @@ RUN = Path("/run/eco2-lab")
 FOLDER = "ECO2_FOLDER"
 """The environment variable in which ``eco2`` passes its working folder to its child processes."""
 
-NO_GUESSING = "ECO2_LAB_IGNORE_LOCK_FILES"
-"""With this variable, the lab's Pulumi uses pip for a project that names no toolchain, regardless of lock files."""
-
 EXAMPLES = {"stack": ".", "celery": "examples/celery", "django": "examples/django", "queues": "examples/queues"}
 """The folder of each project template, relative to the product's root."""
 

@@ -16,7 +16,6 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from eco2._base.console import say, say_to_stderr
-from eco2._base.paths import NO_GUESSING
 from eco2._base.processes import last_lines
 from eco2._base.subprocesses import call_program, find_program
 from eco2._engine import locks
@@ -39,8 +38,6 @@ ENGINE_VARIABLES = {
     "PULUMI_IGNORE_AMBIENT_PLUGINS": "false",
     # With https_proxy set, Python's gRPC would call the engine through the proxy and hang.
     "no_grpc_proxy": "127.0.0.1",
-    # Projects of earlier releases name no toolchain, and must keep working inside other repositories.
-    NO_GUESSING: "true",
     # Otherwise, the Kubernetes plugin would use the surrounding cluster when it runs in a pod.
     "KUBERNETES_SERVICE_HOST": "",
     "KUBERNETES_SERVICE_PORT": "",

@@ -16,7 +16,6 @@ from pathlib import Path
 from typing import Any
 
 from eco2._base.errors import CliError
-from eco2._base.paths import NO_GUESSING
 from eco2._base.processes import run
 
 
@@ -149,7 +148,7 @@ def resolve_toolchain(root: Path, folder: Path, options: Mapping[str, Any], *, i
 def _infer_toolchain(folder: Path) -> str:
     """Infer the toolchain from a lock file in this folder or any parent, even if it belongs to another project."""
     locked = (name for name in ("uv", "poetry") if _find_folder_with(f"{name}.lock", folder))
-    return "pip" if os.environ.get(NO_GUESSING) else next(locked, "pip")
+    return next(locked, "pip")
 
 
 def _find_folder_with(file: str, start: Path) -> Path | None:

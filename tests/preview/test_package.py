@@ -221,7 +221,7 @@ def test_pulumi_install_restores_a_checkout(package: Package, colleague_shell: s
 
 @pytest.mark.long
 def test_released_project_previews_before_and_after_update(package: Package, repository: Path, tmp_path: Path) -> None:
-    """The project specifies no toolchain, and is in a folder below another project's lock files."""
+    """The project is in a folder below another project's lock files."""
     folder = clone(package, repository, tmp_path / "clone")
     Package(tmp_path, LAST_RELEASE.root).run_shell("eco2 init released --example celery", str(folder))
     project = str(folder / "released")

@@ -7,11 +7,10 @@ from pathlib import Path
 import pytest
 
 from eco2._base.errors import CliError
-from eco2._base.paths import NO_GUESSING
 from lab.pulumi.toolchains import Pip, Poetry, Uv, resolve_toolchain
 
 
-def test_parent_lock_file_selects_default_toolchain(tmp_path, monkeypatch):
+def test_parent_lock_file_selects_default_toolchain(tmp_path):
     root = tmp_path / "deploy"
     program = tmp_path / "deploy" / "stacks"
     assert resolve_toolchain(root, program, {}) == Pip(program, None)
@@ -21,8 +20,6 @@ def test_parent_lock_file_selects_default_toolchain(tmp_path, monkeypatch):
     assert resolve_toolchain(root, program, {}) == Uv(program, tmp_path / ".venv")
     assert resolve_toolchain(root, program, {"virtualenv": "own"}) == Uv(program, root / "own")
     assert resolve_toolchain(root, program, {"toolchain": "pip", "virtualenv": "own"}) == Pip(program, root / "own")
-    monkeypatch.setenv(NO_GUESSING, "true")
-    assert resolve_toolchain(root, program, {}) == Pip(program, None)
 
 
 def test_pip_policy_pack_requires_virtualenv(tmp_path):
