@@ -149,8 +149,6 @@ class Workspace:
         Logging every message takes nearly half of the engine's time, and no setting turns it off.
         """
         logs = self._home / "logs"
-        if logs.is_dir():
-            shutil.rmtree(logs)
         logs.parent.mkdir(parents=True, exist_ok=True)
         logs.touch()
 

@@ -21,7 +21,7 @@ from lab.kubernetes.kubectl import Kubectl, find_unready_components
 from lab.kubernetes.node import NodeSpec, NodeState
 from lab.kubernetes.node_agents import PRIVATE_DIRECTORIES, Agents
 from lab.kubernetes.nodes import CONTROL, CONTROL_TAINT, WORKERS, Node, stack_nodes
-from lab.kubernetes.pki import FRONT_PROXY, Pki
+from lab.kubernetes.pki import Pki
 from lab.kubernetes.probes import NotReady, check_ready
 from lab.kubernetes.process import wait_until
 from lab.records import LabRecord, run_directory
@@ -29,8 +29,6 @@ from lab.teardown import remove_data
 
 _MODULES = ("k8s.io/kubernetes", "github.com/containerd/containerd/v2", "go.etcd.io/etcd/server/v3")
 """The Go modules of the nodes' programs."""
-_HASH_VERSION = "4:"
-"""The version prefix of the hash in ``LabCluster.configuration_hash``."""
 _PART_OF = "app.kubernetes.io/part-of"
 _API_SECONDS = 90
 _ANSWER_SECONDS = 30
@@ -90,15 +88,11 @@ class LabCluster:
         commands = [repr(network.build_host_commands(nodes)), network.build_firewall_rules()]
         commands += [repr(network.build_node_commands(node, nodes)) for node in nodes]
         described = [text.replace(str(self.programs["kubelet"].parent), versions) for text in described]
-        return _HASH_VERSION + content_hash(*sources, *described, *commands)
+        return content_hash(*sources, *described, *commands)
 
     def find_reuse_problem(self, record: LabRecord) -> str:
         """Return why the recorded lab cannot be reused, or "" if it is this cluster and is healthy."""
-        # An earlier version of the lab hashed other inputs. Keep its nodes.
-        is_comparable = not record.content or record.content.startswith(_HASH_VERSION)
-        if record.checkout != str(self.checkout.folder) or (
-            is_comparable and record.content != self.configuration_hash
-        ):
+        if record.checkout != str(self.checkout.folder) or record.content != self.configuration_hash:
             return "it was started with a different configuration"
         try:
             # A busy machine answers late, which must not cost the user their cluster.
@@ -215,11 +209,6 @@ class LabCluster:
 
     def _load_autoscaler_objects(self) -> list[addons.Object]:
         wanted = [name for name, image in addons.AUTOSCALERS.items() if image in self.images]
-        if wanted and not self._pki.certificate_path(FRONT_PROXY).exists():
-            raise CliError(
-                "this lab was started by an earlier version, and its API server cannot serve metrics to autoscalers; "
-                f"take it down first ({self.checkout.command('down')}), which deletes its data"
-            )
         objects = [obj for name in wanted for obj in addons.parse_objects(self.manifests.rendered(name).read_text())]
         addons.use_own_images(objects, self.images.reference)
         return objects

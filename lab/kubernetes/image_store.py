@@ -22,8 +22,6 @@ _START_SECONDS = 20
 _STOP_SECONDS = 20
 _KEPT_STORES = 2
 _KIND = "stores"
-_STORE_FORMAT = "by tag and digest"
-"""Part of the cache key, so that stores in an older format are not reused."""
 
 
 @dataclass(frozen=True)
@@ -36,7 +34,7 @@ class ImageStore:
 
     def ensure_store(self, images: Mapping[str, Path]) -> Path:
         """Return the store with exactly these images (reference → archive)."""
-        key = content_hash(_STORE_FORMAT, repr(sorted(images)), repr(self.containerd))
+        key = content_hash(repr(sorted(images)), repr(self.containerd))
         return self.cache.ensure(_KIND, key, lambda directory: self._build_store(directory, images)) / "root"
 
     def prune_old_stores(self) -> None:

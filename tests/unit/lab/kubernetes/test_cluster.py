@@ -19,13 +19,13 @@ def lab_cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> LabCluster:
     """Returns a cluster that was started from this checkout's configuration, and whose API server responds."""
     unused: Any = None
     found = LabCluster(Checkout(tmp_path), "dev", {}, unused, unused)
-    found.__dict__["configuration_hash"] = "4:this"
+    found.__dict__["configuration_hash"] = "this"
     monkeypatch.setattr(cluster, "_ANSWER_SECONDS", 1)
     monkeypatch.setattr(LabCluster, "_check_api", lambda self: None)
     return found
 
 
-def make_record(lab_cluster: LabCluster, content: str = "4:this") -> LabRecord:
+def make_record(lab_cluster: LabCluster, content: str = "this") -> LabRecord:
     return LabRecord(checkout=str(lab_cluster.checkout.root), stack="dev", content=content)
 
 
@@ -35,13 +35,9 @@ def test_healthy_lab_is_reused(lab_cluster: LabCluster) -> None:
 
 def test_lab_from_other_sources_is_not_reused(lab_cluster: LabCluster) -> None:
     assert (
-        lab_cluster.find_reuse_problem(make_record(lab_cluster, content="4:that"))
+        lab_cluster.find_reuse_problem(make_record(lab_cluster, content="that"))
         == "it was started with a different configuration"
     )
-
-
-def test_lab_from_earlier_version_is_reused(lab_cluster: LabCluster) -> None:
-    assert lab_cluster.find_reuse_problem(make_record(lab_cluster, content="that")) == ""
 
 
 def test_partly_started_lab_is_not_reused(lab_cluster: LabCluster) -> None:
