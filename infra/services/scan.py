@@ -25,7 +25,7 @@ from . import api_service, builtin_model, character, gateway, namespaces
 from .app_service import HEALTH, AppService, AppServiceArgs, OnPlatform, service_args
 from .gateway import Gateway, GatewayArgs
 from .platform import Credentials, redis_env
-from .webhooks import SECRET, SECRET_KEY, _declare_default_worker, webhooks_env
+from .webhooks import SECRET, SECRET_KEY, webhooks_env
 
 APPLICATION = "scan"
 API = "scan-api"
@@ -45,8 +45,7 @@ class ScanArgs(OnPlatform):
     model: ModelSettings
     character_host: str = f"{character.SERVICE}.{namespaces.CHARACTER}.svc"
     """The hostname of Character, which serves users' histories and rewards."""
-    webhooks: WebhookSettings | None = None
-    """If None, the API accepts no webhook URLs, and the program must not declare ``Webhooks``."""
+    webhooks: WebhookSettings
     gateway: GatewaySettings | None = None
     """If None, clients or the cluster's gateway call the API pods directly."""
     on_aws: bool = False
@@ -66,11 +65,7 @@ class Scan(pulumi.ComponentResource):
         credentials = Credentials(namespace=args.namespace, application=APPLICATION, parent=self)
         redis_secret = credentials.redis(args.platform)
         model = self._declare_model(args, credentials)
-        api_secrets = [redis_secret]
-        if args.webhooks is not None:
-            api_secrets.append(credentials.secret(SECRET, {SECRET_KEY: args.webhooks.secret}))
-        else:
-            _declare_default_worker(args, credentials, redis_secret, opts)
+        api_secrets = [redis_secret, credentials.secret(SECRET, {SECRET_KEY: args.webhooks.secret})]
         api = AppService(API, api_args(args), pulumi.ResourceOptions(parent=self, depends_on=api_secrets))
         AppService(
             WORKER,
@@ -129,7 +124,6 @@ def api_args(args: ScanArgs) -> AppServiceArgs:
         "USER_OPEN_SCANS": str(args.api.user_open_scans),
         "USER_SCANS_PER_DAY": str(args.api.user_scans_per_day),
     }
-    webhooks = args.webhooks
     service = service_args(
         args,
         APPLICATION,
@@ -142,9 +136,9 @@ def api_args(args: ScanArgs) -> AppServiceArgs:
             *plain_env({"IMAGE_URL_DOWNLOADER": "none"} if _choose_downloader(args) == "none" else {}),
             *_timeout_env(args.model),
             *state_env(args.api),
-            *(webhooks_env(webhooks) if webhooks else []),
+            *webhooks_env(args.webhooks),
         ],
-        secrets=[args.platform.redis.password, *([webhooks.secret] if webhooks else [])],
+        secrets=[args.platform.redis.password, args.webhooks.secret],
         port=HTTP,
         lives_on=HEALTH,
         rollout=KEEP_ALL,

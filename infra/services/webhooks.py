@@ -6,10 +6,9 @@ import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs
 
 from ..config.services import WebhookSettings
-from ..config.settings import read
 from ..library.kubernetes.credentials import plain_env, secret_env
 from .app_service import AppService, AppServiceArgs, OnPlatform, service_args
-from .platform import Credentials, redis_env
+from .platform import redis_env
 
 APPLICATION = "scan"
 WORKER = "webhook-worker"
@@ -29,24 +28,6 @@ class Webhooks(pulumi.ComponentResource):
         super().__init__("eco2:webhooks:Webhooks", name, None, opts)
         AppService(WORKER, worker_args(args), pulumi.ResourceOptions(parent=self))
         self.register_outputs({})
-
-
-def _declare_default_worker(
-    args: OnPlatform, credentials: Credentials, redis_secret: pulumi.Resource, opts: pulumi.ResourceOptions | None
-) -> None:
-    """Declares the webhook worker for a program that has all queues and users but no ``Webhooks``.
-
-    Alerts and policies expect the worker. It gets the same URN as in stacks/__main__.py, so the program can declare it
-    itself later.
-    """
-    if WORKER in args.platform.users:
-        worker = read(WebhookSettings)
-        secret = credentials.secret(SECRET, {SECRET_KEY: worker.secret})
-        Webhooks(
-            "webhooks",
-            WebhooksArgs(namespace=args.namespace, platform=args.platform, worker=worker),
-            pulumi.ResourceOptions.merge(opts, pulumi.ResourceOptions(depends_on=[redis_secret, secret])),
-        )
 
 
 def worker_args(args: WebhooksArgs) -> AppServiceArgs:
