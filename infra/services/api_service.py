@@ -17,7 +17,6 @@ from ..library.settings.addresses import cidrs
 NAME = "scan-api"
 HTTP_PORT = 80
 HTTPS_PORT = 443
-"""The load balancer class of the AWS Load Balancer Controller."""
 DRAIN_SECONDS = BODY_SECONDS + ANSWER_SECONDS
 """The longest that a request can take. Clients resume event streams."""
 BALANCER_IDLE_SECONDS = IDLE_SECONDS + 15
@@ -30,7 +29,7 @@ IP_TARGET_START_MINUTES = 5
 
 
 def build_service_exposure(
-    api: ApiSettings, target: Port, *, on_aws: bool, pods_end_tls: bool = False, high_availability: bool = False
+    api: ApiSettings, target: Port, *, on_aws: bool, pods_end_tls: bool, high_availability: bool
 ) -> Exposure:
     """With TLS, only port 443 is open: on port 80, a client would send its token before it could be redirected."""
     port = HTTPS_PORT if pods_end_tls or api.certificate_arn else HTTP_PORT

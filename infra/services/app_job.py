@@ -3,14 +3,7 @@
 import hashlib
 from dataclasses import dataclass
 
-import pulumi
-
-from ..library.kubernetes.job import DEADLINE_SECONDS as DEADLINE_SECONDS
-from ..library.kubernetes.job import NO_SIDECAR as NO_SIDECAR
-from ..library.kubernetes.job import REPLACED_IF_FAILED as REPLACED_IF_FAILED
-from ..library.kubernetes.job import RETRIES as RETRIES
 from ..library.kubernetes.job import Job, JobArgs
-from ..library.kubernetes.job import job_spec as job_spec
 from .app_service import AppPodArgs
 
 
@@ -24,9 +17,6 @@ class AppJob(Job):
     """Ready when the Job has succeeded. A new image replaces it with a Job of another name."""
 
     TYPE = "eco2:app_job:AppJob"
-
-    def __init__(self, name: str, args: AppJobArgs, opts: pulumi.ResourceOptions | None = None) -> None:
-        super().__init__(name, args, opts)
 
 
 def job_name(name: str, image: str) -> str:

@@ -62,7 +62,7 @@ def _find_service(name: str) -> topology.Service | None:
     return next((service for service in topology.SERVICES if service.name == name), None)
 
 
-def messages_of(service: str, known: topology.Service | None = None) -> dict[str, str]:
+def messages_of(service: str, known: topology.Service | None) -> dict[str, str]:
     """Returns annotations that list the service's queues and exchanges. The policy pack reads them."""
     definition = known or _find_service(service)
     if definition is None:
@@ -90,19 +90,14 @@ def _with_longer_startup(probes: Probes) -> Probes:
     return replace(probes, startup_seconds=max(probes.startup_seconds, _CROWDED_START_SECONDS))
 
 
-def _declared_command(name: str) -> list[str]:
+def _require_service(name: str) -> topology.Service:
     service = _find_service(name)
     if service is None or not service.command:
         raise SettingsError(
             f"app/topology.py has no service {name!r} with a command and RabbitMQ permissions. "
-            "Declare it in ALL_SERVICES, or pass command."
+            "Declare it in ALL_SERVICES."
         )
-    return list(service.command)
-
-
-def _is_traced(name: str) -> bool:
-    service = _find_service(name)
-    return service is None or service.traced
+    return service
 
 
 def service_args(
@@ -111,10 +106,8 @@ def service_args(
     name: str,
     settings: Replicated | BeatSettings,
     *,
-    command: Sequence[str] | None = None,
     env: Sequence[core.EnvVarArgs],
     secrets: Sequence[pulumi.Input[str]],
-    traced: bool | None = None,
     port: Port = METRICS,
     lives_on: Port | None = None,
     rollout: Rollout | None = REPLACE_ONE,
@@ -125,17 +118,14 @@ def service_args(
 
     ``env`` is added to the broker's connection variables. A change in ``secrets`` restarts the pods. The default
     ``rollout`` applies only if the platform has no ``worker_surge``.
-
-    ``command`` and ``traced`` override the declaration in app/topology.py. ``command`` follows ``python -m``.
     """
-    if traced is None:
-        traced = _is_traced(name)
+    service = _require_service(name)
     platform = args.platform
     return AppServiceArgs(
         namespace=args.namespace,
         application=application,
         images=platform.images,
-        command=_declared_command(name) if command is None else ["python", "-m", *command],
+        command=list(service.command),
         port=port,
         lives_on=lives_on,
         replicas=settings.replicas,
@@ -146,7 +136,7 @@ def service_args(
         resources=settings.resources,
         avoid_domain=platform.avoid_domain,
         tolerations=fast_eviction_tolerations() if platform.high_availability and settings.replicas == 1 else (),
-        env=[*broker_env(platform, name), *env, *log_env(platform), *(tracing_env(platform) if traced else [])],
+        env=[*broker_env(platform, name), *env, *log_env(platform), *(tracing_env(platform) if service.traced else [])],
         config_maps=broker_config_maps(platform),
         pod_annotations={FINGERPRINT: fingerprint(*secrets, platform.users[name].identity)},
         pod_labels=build_mesh_labels(name, args.namespace, has_mesh=platform.in_mesh),

@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
 
 import pulumi
 
@@ -13,7 +12,6 @@ from ..library.kubernetes.autoscaling import (
     Scaled,
     by_cpu,
     by_queue_length,
-    queue_length_spec,
     queue_trigger,
 )
 from ..library.rabbitmq.cluster import MANAGEMENT_PORT
@@ -68,12 +66,6 @@ def _scale_target(component: str, settings: ApiSettings | WorkerSettings, args: 
         least=settings.replicas,
         most=settings.max_replicas,
     )
-
-
-def scaled_object_spec(component: str, settings: WorkerSettings, broker_host: str) -> dict[str, Any]:
-    """Returns the ScaledObject's spec, for programs that declare the object themselves."""
-    counted = trigger(component, settings.messages_per_pod, broker_host)
-    return queue_length_spec(component, settings.replicas, settings.max_replicas, counted)
 
 
 def trigger(component: str, messages_per_pod: int, broker_host: str) -> dict[str, str]:

@@ -26,7 +26,7 @@ def _build_service_exposure(*, high_availability: bool) -> Exposure:
     return Exposure(port=HTTP.number, target=HTTP)
 
 
-def base_url(namespace: str, *, high_availability: bool = False) -> str:
+def base_url(namespace: str, *, high_availability: bool) -> str:
     name = _build_service_exposure(high_availability=high_availability).name or SERVICE
     return f"http://{name}.{namespace}.svc:{HTTP.number}/v1"
 

@@ -55,23 +55,21 @@ class Character(pulumi.ComponentResource):
 
 
 def migration_args(args: CharacterArgs) -> AppJobArgs:
-    return job_args(args, declared.module_arguments(MIGRATION), postgres_env(args.platform), {})
+    return job_args(args, MIGRATION, postgres_env(args.platform), {})
 
 
 def warm_up_args(args: CharacterArgs) -> AppJobArgs:
     platform = args.platform
     env = [*broker_env(platform, SERVICE), *postgres_env(platform), *log_env(platform)]
-    return job_args(args, declared.module_arguments(WARM_UP), env, broker_config_maps(platform))
+    return job_args(args, WARM_UP, env, broker_config_maps(platform))
 
 
-def job_args(
-    args: CharacterArgs, module: Sequence[str], env: Sequence[EnvVarArgs], config_maps: Mapping[str, str]
-) -> AppJobArgs:
+def job_args(args: CharacterArgs, name: str, env: Sequence[EnvVarArgs], config_maps: Mapping[str, str]) -> AppJobArgs:
     return AppJobArgs(
         namespace=args.namespace,
         application=APPLICATION,
         images=args.platform.images,
-        command=["python", "-m", *module],
+        command=list(declared.BY_NAME[name].command),
         resources=args.service.resources,
         avoid_domain=args.platform.avoid_domain,
         env=env,

@@ -17,11 +17,6 @@ def list_running_services(config: Settings) -> list[topology.Service]:
     ]
 
 
-def module_arguments(name: str) -> tuple[str, ...]:
-    """Returns the words after ``python -m`` in a service's command."""
-    return BY_NAME[name].command[2:]
-
-
 def is_in_mesh(service: topology.Service) -> bool:
     """Returns whether the service's pods get a sidecar if the stack uses Istio.
 

@@ -9,20 +9,20 @@ import pulumi
 from pulumi_kubernetes.apps import v1 as apps
 from pulumi_kubernetes.core import v1 as core
 
-from ..application import DRAIN_SECONDS as DRAIN_SECONDS
 from ..application import (
+    DRAIN_SECONDS,
     HEALTH_PORT,
+    HEALTH_TLS_PORT,
     HTTP_PORT,
     HTTPS_PORT,
     METRICS_PORT,
     Address,
+    Certificate,
     Tokens,
     build_envoy_bootstrap,
     max_drain_seconds,
     normalize_origins,
 )
-from ..application import HEALTH_TLS_PORT as _HEALTH_TLS_PORT
-from ..application import Certificate as _Certificate
 from ..application import Gateway as Configuration
 from ..config.gateway import GatewaySettings
 from ..library.kubernetes.credentials import fingerprint
@@ -60,16 +60,16 @@ _SEARCH_ONLY = "no-tld-query"
 would then forget all API pods. This resolver option skips that query for names without dots."""
 
 _TLS = "tls"
-_HEALTH_TLS = Port(name="health-tls", number=_HEALTH_TLS_PORT)
+_HEALTH_TLS = Port(name="health-tls", number=HEALTH_TLS_PORT)
 _DISCOVERY_FILE = "certificate.json"
-_CERTIFICATE = _Certificate(folder="/etc/gateway-tls", discovery_file=f"{FOLDER}/{_DISCOVERY_FILE}")
+_CERTIFICATE = Certificate(folder="/etc/gateway-tls", discovery_file=f"{FOLDER}/{_DISCOVERY_FILE}")
 
 
 @dataclass(frozen=True, kw_only=True)
 class GatewayArgs(OnPlatform):
     settings: GatewaySettings
     api: Address
-    is_ip_target: bool = False
+    is_ip_target: bool
     """Whether an AWS load balancer targets pod addresses directly. It takes minutes to add or remove a pod."""
 
     @property
@@ -77,7 +77,7 @@ class GatewayArgs(OnPlatform):
         return api_service.IP_TARGET_DRAIN_SECONDS if self.is_ip_target else DRAIN_SECONDS
 
     @property
-    def _timeouts(self) -> pulumi.CustomTimeouts | None:
+    def timeouts(self) -> pulumi.CustomTimeouts | None:
         minutes = api_service.IP_TARGET_START_MINUTES * (self.settings.replicas + 1)
         return pulumi.CustomTimeouts(update=f"{minutes}m") if self.is_ip_target else None
 
@@ -101,7 +101,7 @@ class Gateway(pulumi.ComponentResource):
             name,
             metadata=metadata,
             spec=deployment_spec(name, args, configuration),
-            opts=pulumi.ResourceOptions(parent=self, depends_on=[account, config_map], custom_timeouts=args._timeouts),
+            opts=pulumi.ResourceOptions(parent=self, depends_on=[account, config_map], custom_timeouts=args.timeouts),
         )
         if args.settings.replicas > 1:
             one_at_a_time(name, metadata, selector(APPLICATION, name), child)

@@ -1,12 +1,11 @@
 """Eco²'s namespaces."""
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 
 import pulumi
 
 from ..application import topology
-from ..library.kubernetes import namespaces, priority, readiness_gates
+from ..library.kubernetes import namespaces, readiness_gates
 from ..library.protection.lifting import unprotect_with
 from ..library.protection.subjects import Subject
 from ..library.rabbitmq.flows import OPERATORS_NAMESPACE
@@ -31,11 +30,9 @@ ALL = (OPERATORS, RABBITMQ, REDIS, POSTGRES, *APP, MONITORING)
 
 @dataclass(frozen=True, kw_only=True)
 class NamespacesArgs(namespaces.NamespacesArgs):
-    names: Sequence[str] = ALL
-    priority_class: str = priority.ECO2
-    own_prometheus: bool = True
+    own_prometheus: bool
     """Whether the stack installs Prometheus."""
-    has_readiness_gates: bool = False
+    has_readiness_gates: bool
     """The AWS Load Balancer Controller keeps a new gateway pod unready until the load balancer sends it clients."""
 
     def extra_labels(self, namespace: pulumi.Input[str]) -> dict[str, str]:

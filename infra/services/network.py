@@ -1,20 +1,18 @@
-"""The library's NetworkPolicies, with Eco²'s namespaces as the default."""
+"""The library's NetworkPolicies, adapted to the namespaces and policy names of Eco²'s own stack."""
 
-from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 import pulumi
 from pulumi_kubernetes.networking.v1 import NetworkPolicySpecArgs
 
 from ..library.kubernetes import network
-from ..library.kubernetes.flows import Flow, Pods
+from ..library.kubernetes.flows import Pods
 from . import namespaces
 
 
 @dataclass(frozen=True, kw_only=True)
 class NetworkArgs(network.NetworkArgs):
-    names: Sequence[str] = namespaces.ALL
-    monitoring: pulumi.Input[str] = namespaces.MONITORING
+    monitoring: pulumi.Input[str]
     """The actual name of the namespace that the table of flows calls ``monitoring``."""
 
     def name_in_cluster(self, namespace: pulumi.Input[str]) -> pulumi.Input[str]:
@@ -22,7 +20,3 @@ class NetworkArgs(network.NetworkArgs):
 
     def build_network_policy(self, pods: Pods) -> tuple[str, NetworkPolicySpecArgs]:
         return pods.name, network.policy_spec(pods, self.flows)
-
-
-def policed(flows: Iterable[Flow], own: Sequence[str] = namespaces.ALL) -> set[Pods]:
-    return network.policed(flows, own)

@@ -7,7 +7,7 @@ from pulumi_kubernetes.core.v1.outputs import ServiceSpec, ServiceStatus
 from ..config.gateway import GatewaySettings
 from ..library.rabbitmq.cluster import MANAGEMENT_PORT
 from .api_service import HTTP_PORT, HTTPS_PORT
-from .namespaces import RABBITMQ, SCAN
+from .namespaces import SCAN
 from .scan import API
 
 API_LOCAL_PORT = 8080
@@ -19,11 +19,7 @@ WITH_TOKEN = '-H "Authorization: Bearer $TOKEN"'
 
 
 def exports(
-    scan_api: Service,
-    broker: str,
-    gateway: GatewaySettings | None = None,
-    public_url: str = "",
-    namespace: str = RABBITMQ,
+    scan_api: Service, broker: str, gateway: GatewaySettings | None, public_url: str, namespace: str
 ) -> dict[str, pulumi.Input[str]]:
     """Returns the stack's outputs. ``broker`` and ``namespace`` identify the RabbitmqCluster and its Secret.
 
@@ -91,11 +87,11 @@ def own_address(spec: ServiceSpec | None) -> str | None:
     return None if spec is None else spec.cluster_ip
 
 
-def default_user(broker: str, key: str, namespace: str = RABBITMQ) -> str:
+def default_user(broker: str, key: str, namespace: str) -> str:
     return f"kubectl -n {namespace} get secret {broker}-default-user -o jsonpath='{{.data.{key}}}' | base64 -d"
 
 
-def curl_examples(url: str, user: str = NAMED_USER) -> str:
+def curl_examples(url: str, user: str) -> str:
     return "\n".join(
         (
             f"curl -sf {user} -F image=@photo.jpg {url}/classify/async",

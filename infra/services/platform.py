@@ -8,7 +8,7 @@ from pulumi_kubernetes.core.v1 import EnvVarArgs, Secret
 
 from ..application import topology
 from ..config.images import ImageSettings
-from ..config.kafka import KAFKA, RABBITMQ
+from ..config.kafka import KAFKA
 from ..config.rabbitmq import RabbitmqSettings
 from ..config.settings import PostgresSettings, RedisSettings
 from ..library.kubernetes.credentials import plain_env, secret, secret_env
@@ -36,28 +36,27 @@ class Platform:
     redis_host: pulumi.Input[str]
     redis_tls: bool
     postgres_host: pulumi.Input[str]
-    postgres_database: pulumi.Input[str] = postgres_config.DATABASE
+    postgres_database: pulumi.Input[str]
     users: Mapping[str, User]
     avoid_domain: str
     """The node domain that is reserved for the brokers."""
-    event_bus: str = RABBITMQ
-    high_availability: bool = False
-    worker_surge: bool = True
-    redis_sentinels: Sequence[str] = ()
+    event_bus: str
+    high_availability: bool
+    worker_surge: bool
+    redis_sentinels: Sequence[str]
     """The Sentinels as ``host:port``. If empty, clients connect to ``redis_host``."""
-    redis_primary_name: str = ""
-    in_mesh: bool = False
+    redis_primary_name: str
+    in_mesh: bool
     """Whether the application's pods have Istio sidecars."""
 
 
 def broker_env(platform: Platform, service: str) -> list[EnvVarArgs]:
-    return connection_env(platform.users[service], platform.rabbitmq_host, platform.rabbitmq)
-
-
-def connection_env(
-    user: User, host: pulumi.Input[str], settings: RabbitmqSettings, vhost: str = topology.VHOST
-) -> list[EnvVarArgs]:
-    address = {"RABBITMQ_HOST": host, "RABBITMQ_PORT": str(rabbitmq.amqp_port(settings)), "RABBITMQ_VHOST": vhost}
+    user, settings = platform.users[service], platform.rabbitmq
+    address = {
+        "RABBITMQ_HOST": platform.rabbitmq_host,
+        "RABBITMQ_PORT": str(rabbitmq.amqp_port(settings)),
+        "RABBITMQ_VHOST": topology.VHOST,
+    }
     tls = {"RABBITMQ_CA_FILE": f"{broker_trust.FOLDER}/{broker_trust.KEY}"} if settings.tls_ca else {}
     return [
         *plain_env(address | tls),

@@ -34,6 +34,8 @@ WORKER = "scan-worker"
 HTTP = Port(name="http", number=8000)
 BEHIND_GATEWAY = "scan-api-pods"
 """The Service through which the gateway finds the API pods. Clients call ``scan-api``, with or without a gateway."""
+CHARACTER_HOST = f"{character.SERVICE}.{namespaces.CHARACTER}.svc"
+"""The hostname of Character, which serves users' histories and rewards."""
 MODEL_SECRET = "model"
 MODEL_KEY = "apiKey"
 
@@ -43,14 +45,12 @@ class ScanArgs(OnPlatform):
     api: ApiSettings
     worker: WorkerSettings
     model: ModelSettings
-    character_host: str = f"{character.SERVICE}.{namespaces.CHARACTER}.svc"
-    """The hostname of Character, which serves users' histories and rewards."""
     webhooks: WebhookSettings
-    gateway: GatewaySettings | None = None
+    gateway: GatewaySettings | None
     """If None, clients or the cluster's gateway call the API pods directly."""
-    on_aws: bool = False
+    on_aws: bool
     """Whether a load balancer gets the AWS annotations."""
-    worker_reaches_internet: bool = True
+    worker_reaches_internet: bool
     """Whether the workers may connect to port 443 of any public address, and so can download an ``image_url``."""
 
 
@@ -118,7 +118,7 @@ def public(args: ScanArgs, target: Port) -> Exposure:
 
 
 def api_args(args: ScanArgs) -> AppServiceArgs:
-    about_users = {"CHARACTER_HOST": args.character_host, "CHARACTER_PORT": str(character.GRPC.number)}
+    about_users = {"CHARACTER_HOST": CHARACTER_HOST, "CHARACTER_PORT": str(character.GRPC.number)}
     limits = {
         "OUTBOX_MAX_ENTRIES": str(args.api.outbox_max_entries),
         "USER_OPEN_SCANS": str(args.api.user_open_scans),
@@ -194,9 +194,7 @@ def _choose_downloader(args: ScanArgs) -> str:
     return args.model.downloader or ("worker" if args.worker_reaches_internet else "none")
 
 
-def model_env(
-    model: ModelSettings, namespace: str = namespaces.SCAN, *, high_availability: bool = False
-) -> list[EnvVarArgs]:
+def model_env(model: ModelSettings, namespace: str, *, high_availability: bool) -> list[EnvVarArgs]:
     address = {"MODEL_BASE_URL": model.base_url, "MODEL_VISION": model.vision, "MODEL_ANSWER": model.answer}
     if model.is_builtin:
         return plain_env(

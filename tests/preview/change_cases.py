@@ -287,7 +287,8 @@ def own_stack(setting: str, **overlay: Any) -> None:
     elif setting.startswith(("prometheus", "monitoring")):
         stack.declare_monitoring(config, aws, network, eco2.RabbitMQ.existing("mq", namespace="rabbitmq"))
     elif config.kafka.is_used:
-        Strimzi("kafka", StrimziArgs(namespace="events", settings=config.kafka, storage=config.storage, accounts={}))
+        args = StrimziArgs(namespace="events", settings=config.kafka, storage=config.storage, accounts={}, clients=[])
+        Strimzi("kafka", args)
     else:
         (stack.declare_redis if setting.startswith("redis") else stack.declare_postgres)(config, aws, network)
 

@@ -11,7 +11,9 @@ from pulumi_kubernetes.core.v1 import Service
 from infra.config import settings
 from infra.services import api_service, gateway
 
-exposure = api_service.build_service_exposure(settings.load().api, gateway.HTTP, on_aws=False)
+exposure = api_service.build_service_exposure(
+    settings.load().api, gateway.HTTP, on_aws=False, pods_end_tls=False, high_availability=False
+)
 Service("scan-api", metadata={"name": "scan-api", "namespace": "scan"}, spec={"type": exposure.type})
 """
 

@@ -81,7 +81,10 @@ ORDINARY: dict[str, tuple[str, list[Edit]]] = {
     "autoscaler": ("stack", [settings(apiScaling="hpa", apiMaxReplicas=3)]),
     "runbooks": ("stack", [settings(alertRunbooks="https://docs.example/runbooks")]),
     "thresholds": ("stack", [settings(alertQueueMessages=5000, alertOutboxSeconds=200)]),
-    "alert": ("stack", [edit(ALERTS, '"eco2-load":', '"own": [replace(TARGET_DOWN, name="AuthDown")], "eco2-load":')]),
+    "alert": (
+        "stack",
+        [edit(ALERTS, '"eco2-load":', '"own": [replace(target_down(["auth"]), name="AuthDown")], "eco2-load":')],
+    ),
     "step": ("stack", [edit("app/topology.py", STEPS, '(VISION, scan_step("scan.brightness"), RULE, ANSWER)')]),
     "step with a worker": (
         "stack",

@@ -6,7 +6,6 @@ from dataclasses import dataclass, replace
 import pulumi
 from pulumi_kubernetes.core.v1 import EnvVarArgs
 
-from ...application import topology
 from ...config.kafka import EventsWorkerSettings
 from ...config.services import ApiSettings
 from ...library.kubernetes import network
@@ -65,36 +64,25 @@ class Kafka(pulumi.ComponentResource):
 
 def outbox_args(args: KafkaArgs, connect_url: str) -> AppServiceArgs:
     settings = {"KAFKA_CONNECT_URL": connect_url, "KAFKA_REPLICAS": str(args.kafka.copies)}
-    return _declared_client_args(args, OUTBOX, [*plain_env(settings), password_env()])
+    return _client_args(args, OUTBOX, [*plain_env(settings), password_env()], replicas=1)
 
 
 def worker_args(args: KafkaArgs) -> AppServiceArgs:
     character = {"CHARACTER_HOST": args.character_host, "CHARACTER_PORT": str(GRPC.number)}
     env = [*plain_env(character), *redis_env(args.platform), *state_env(args.api)]
-    worker = _declared_client_args(args, WORKER, env, replicas=args.worker.replicas)
+    worker = _client_args(args, WORKER, env, replicas=args.worker.replicas)
     return replace(worker, rollout=worker_rollout(args.platform.worker_surge))
 
 
-def _declared_client_args(args: KafkaArgs, name: str, env: Sequence[EnvVarArgs], replicas: int = 1) -> AppServiceArgs:
-    """Returns ``client_args`` with the command, tracing and mesh membership from app/topology.py."""
-    service = declared.BY_NAME[name]
-    [module] = declared.module_arguments(name)
-    tracing = tracing_env(args.platform) if service.traced else []
-    client = client_args(args, name, module, [*env, *tracing], replicas)
-    # The namespace stays outside the mesh, because it also holds Kafka's brokers.
-    return replace(client, pod_labels=declared.build_mesh_labels(name, args.namespace, has_mesh=args.platform.in_mesh))
-
-
-def client_args(
-    args: KafkaArgs, name: str, module: str, env: Sequence[EnvVarArgs], replicas: int = 1
-) -> AppServiceArgs:
+def _client_args(args: KafkaArgs, name: str, env: Sequence[EnvVarArgs], replicas: int) -> AppServiceArgs:
     """Returns the arguments of a service that uses Kafka and PostgreSQL, but not RabbitMQ."""
     platform = args.platform
+    service = declared.BY_NAME[name]
     return AppServiceArgs(
         namespace=args.namespace,
         application=APPLICATION,
         images=platform.images,
-        command=["python", "-m", module],
+        command=list(service.command),
         port=METRICS,
         replicas=replicas,
         rollout=REPLACE_ONE,
@@ -108,8 +96,11 @@ def client_args(
             *identity_env(args.kafka, name),
             *postgres_env(platform),
             *env,
+            *(tracing_env(platform) if service.traced else []),
             *log_env(platform),
         ],
         pod_annotations={FINGERPRINT: fingerprint(platform.postgres.password, platform.redis.password)},
-        service=topology.Service(name=name, namespace=args.namespace),
+        # The namespace stays outside the mesh, because it also holds Kafka's brokers.
+        pod_labels=declared.build_mesh_labels(name, args.namespace, has_mesh=platform.in_mesh),
+        service=service,
     )

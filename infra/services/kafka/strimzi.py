@@ -68,8 +68,8 @@ class StrimziArgs:
     storage: StorageSettings
     accounts: Mapping[str, Sequence[Access]]
     """The ACL rules by user name. Each user's Secret has the same name."""
-    clients: Sequence[NetworkPolicyPeerArgs] = ()
-    """The peers that Strimzi's NetworkPolicy admits. If empty, it opens the listener to the whole cluster."""
+    clients: Sequence[NetworkPolicyPeerArgs]
+    """The peers that Strimzi's NetworkPolicy admits."""
 
 
 class Strimzi(pulumi.ComponentResource):
@@ -156,7 +156,7 @@ HARDENED = {"securityContext": container_context(read_only_root=False)}
 """Meets the ``restricted`` Pod Security Standard regardless of the operator's configuration."""
 
 
-def cluster_spec(settings: KafkaSettings, clients: Sequence[NetworkPolicyPeerArgs] = ()) -> dict[str, Any]:
+def cluster_spec(settings: KafkaSettings, clients: Sequence[NetworkPolicyPeerArgs]) -> dict[str, Any]:
     safe = max(1, settings.copies - 1)
     certificates = {"validityDays": CERTIFICATE_DAYS, "renewalDays": RENEWAL_DAYS}
     operator = {"resources": requirements(OPERATOR_RESOURCES)}
@@ -166,7 +166,7 @@ def cluster_spec(settings: KafkaSettings, clients: Sequence[NetworkPolicyPeerArg
             # Without these, upgrading the operator would also upgrade the brokers and their metadata format.
             "version": settings.version,
             "metadataVersion": settings.metadata_version or settings.version.rpartition(".")[0],
-            "listeners": [{**listener, **({"networkPolicyPeers": list(clients)} if clients else {})}],
+            "listeners": [{**listener, "networkPolicyPeers": list(clients)}],
             "authorization": {"type": "simple"},
             "config": {
                 "auto.create.topics.enable": False,

@@ -1,7 +1,7 @@
 """Eco²'s alert rules. Each alert has a section in docs/runbooks.md."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 
 import pulumi
 
@@ -15,7 +15,6 @@ from ...library.monitoring.brokers import (
     resource_warning_alerts,
 )
 from ...library.monitoring.held_dead_letters import build_held_alert
-from ...library.monitoring.objects import RELEASE
 from ...library.monitoring.queries import of_queues
 from ...library.monitoring.rules import Alert, Rule, critical, declare_rules, warning
 from .. import namespaces
@@ -31,6 +30,7 @@ BURIED = "rate(scan_messages_buried_total[5m])"
 LOG_BYTES = 500 * 1024 * 1024
 """Half of the write-ahead log that PostgreSQL retains for Debezium (infra/services/postgres/postgres_config.py)."""
 ARCHIVE_WINDOW = "1h"
+TARGET_DOWN = "TargetDown"
 GATEWAY_ERRORS = 0.05
 """``GatewayErrors`` fires when more than this share of requests fails."""
 
@@ -40,14 +40,14 @@ class AlertRulesArgs:
     namespace: pulumi.Input[str]
     settings: AlertThresholdSettings
     brokers: int
-    release: str = RELEASE
-    further: Mapping[str, Sequence[Rule]] = field(default_factory=dict)
+    release: str
+    further: Mapping[str, Sequence[Rule]]
     """Additional rule groups for optional components, keyed by group name."""
-    broker: str = ""
-    """The brokers' RabbitmqCluster, as NAMESPACE/NAME. If empty, the alerts cover every target of their job."""
-    watched: Sequence[str] = ()
-    """The namespaces of the stack's scrape targets. If empty, ``TargetDown`` covers all of Prometheus' targets."""
-    own_prometheus: bool = False
+    broker: str
+    """The brokers' RabbitmqCluster, as NAMESPACE/NAME."""
+    watched: Sequence[str]
+    """The namespaces of the stack's scrape targets."""
+    own_prometheus: bool
     """Whether the stack installs Prometheus. Otherwise, the alerts get the label ``namespace`` of their rules."""
 
 
@@ -72,7 +72,7 @@ def _label_with_namespace(groups: Mapping[str, Sequence[Rule]], namespace: str) 
     def label(rule: Rule) -> Rule:
         if not isinstance(rule, Alert):
             return rule
-        covers_several = rule.name in (TARGET_DOWN.name, CERTIFICATE_ENDS.name)
+        covers_several = rule.name in (TARGET_DOWN, CERTIFICATE_ENDS.name)
         target = {"target_namespace": "{{ $labels.namespace }}"} if covers_several else {}
         return replace(rule, labels={**rule.labels, **target, "namespace": namespace})
 
@@ -82,7 +82,6 @@ def _label_with_namespace(groups: Mapping[str, Sequence[Rule]], namespace: str) 
 def build_groups(
     settings: AlertThresholdSettings, brokers: int, broker: str, watched: Sequence[str]
 ) -> dict[str, Sequence[Rule]]:
-    target_down = replace(TARGET_DOWN, expr=f'up{{namespace=~"{"|".join(watched)}"}} == 0') if watched else TARGET_DOWN
     return {
         "eco2-records": queries.records(),
         "eco2-burn-rate": burn_rate.records(),
@@ -91,7 +90,7 @@ def build_groups(
         "eco2-messages": list(messages(settings)),
         "eco2-events": list(events(settings)),
         "eco2-brokers": list(brokers_alerts(brokers, broker)),
-        "eco2-promises": [*burn_rate.alerts(), target_down, CERTIFICATE_ENDS],
+        "eco2-promises": [*burn_rate.alerts(), target_down(watched), CERTIFICATE_ENDS],
     }
 
 
@@ -255,10 +254,10 @@ def events(settings: AlertThresholdSettings) -> Iterator[Alert]:
     )
 
 
-def brokers_alerts(brokers: int, broker: str = "") -> Iterator[Alert]:
+def brokers_alerts(brokers: int, broker: str) -> Iterator[Alert]:
     """``broker`` is the NAMESPACE/NAME of the brokers' Service. Other brokers may have the same ``job`` label."""
     namespace, _, service = broker.partition("/")
-    own = (f'namespace="{namespace}"', f'service="{service}"') if broker else ()
+    own = (f'namespace="{namespace}"', f'service="{service}"')
     queues = len(queries.ALL_QUEUES)
     yield from missing_broker_alerts(BROKER, brokers, "scans wait in the outbox", *own)
     yield critical(
@@ -311,12 +310,15 @@ GATEWAY = (
     ),
 )
 
-TARGET_DOWN = warning(
-    name="TargetDown",
-    expr="up == 0",
-    lasting="5m",
-    summary="Prometheus cannot scrape {{ $labels.job }} in {{ $labels.namespace }}",
-    description="The pod {{ $labels.pod }} is down, or a NetworkPolicy blocks Prometheus.",
-)
+
+def target_down(watched: Sequence[str]) -> Alert:
+    return warning(
+        name=TARGET_DOWN,
+        expr=f'up{{namespace=~"{"|".join(watched)}"}} == 0',
+        lasting="5m",
+        summary="Prometheus cannot scrape {{ $labels.job }} in {{ $labels.namespace }}",
+        description="The pod {{ $labels.pod }} is down, or a NetworkPolicy blocks Prometheus.",
+    )
+
 
 CERTIFICATE_ENDS = certificate_expiry_alert(namespaces.RABBITMQ, namespaces.OPERATORS)

@@ -16,13 +16,10 @@ DEAD_LETTERS_FOR_PEOPLE = tuple(
     for dead in map(topology.dead_letter_queue, WORK_QUEUES)
     if dead not in (*REPLAYED_DEAD_LETTERS, UNDELIVERED_WEBHOOKS)
 )
-DEAD_LETTER_QUEUES = tuple(queue.name for queue in topology.DEAD_LETTER_QUEUES)
 ARCHIVES = tuple(queue.name for queue in topology.ARCHIVES)
 RETRY_QUEUES = tuple(queue.name for queue in topology.RETRY_QUEUES)
 _REWARD_RETRIES = tuple(retry.name for retry in topology.REWARD_LADDER)
 _DEAD_REWARDS = topology.dead_letter_queue(topology.REWARD_TASK.queue)
-WAITING_REWARDS = (*_REWARD_RETRIES, _DEAD_REWARDS)
-"""The queues that hold rewards which have failed at least once."""
 MODEL_QUEUES = (*(task.queue for task in topology.SCAN_TASKS), *(retry.name for retry in topology.VISION.delays))
 """The queues that hold a scan while it calls the model or waits for it. An added step may call it too."""
 ALL_QUEUES = tuple(queue.name for queue in topology.QUEUES)
@@ -59,9 +56,10 @@ def messages_in(queues: Iterable[str]) -> str:
 
 
 def waiting_rewards() -> str:
-    """Returns the lengths of ``WAITING_REWARDS``, without the retry queues if no reward has been retried lately.
+    """Returns the lengths of the queues that hold rewards which have failed at least once.
 
-    Other tasks share those queues. If the workers' metrics are missing, the queues count.
+    Other tasks share the retry queues, so these count only if a reward was retried lately, or if the workers' metrics
+    are missing.
     """
     seconds = int(topology.REWARD_LADDER[-1].delay.total_seconds()) + 60
     retried = f'scan_tasks_ended_total{{task="{topology.REWARD_TASK.name}",end="retried"}}'

@@ -11,7 +11,6 @@ from ...config.settings import Settings
 from ...library.kubernetes.labels import selector
 from ...library.kubernetes.probes import METRICS
 from ...library.monitoring.brokers import BROKER_METRICS_PORT_NAME
-from ...library.monitoring.objects import RELEASE
 from ...library.monitoring.stores import POSTGRES_METRICS_PORT, instance_labels
 from ...library.monitoring.targets import (
     OPERATOR,
@@ -83,7 +82,7 @@ def targets(config: Settings) -> Iterator[Target]:
         yield of_operator(OPERATOR, PROMETHEUS_OPERATOR_PORT, namespaces.MONITORING)
 
 
-def watched_namespaces(rows: Sequence[Target], broker_namespace: str = namespaces.RABBITMQ) -> list[str]:
+def watched_namespaces(rows: Sequence[Target], broker_namespace: str) -> list[str]:
     return sorted({broker_namespace, *(cast(str, row.namespace) for row in rows)})
 
 
@@ -91,8 +90,8 @@ def watched_namespaces(rows: Sequence[Target], broker_namespace: str = namespace
 class TargetsArgs:
     rows: Sequence[Target]
     broker: str
-    release: str = RELEASE
-    existing_namespace: str = ""
+    release: str
+    existing_namespace: str
     """The namespace of existing brokers. If set, their ServiceMonitor goes into one of the stack's namespaces."""
 
 

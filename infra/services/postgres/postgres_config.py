@@ -16,7 +16,7 @@ LOGICAL_LOG = {"wal_level": "logical", "max_slot_wal_keep_size": "1GB"}
 """Enables logical decoding for Debezium, and caps the retained WAL so that an outage cannot fill the volume."""
 
 
-def server_config(settings: PostgresSettings, *, clients_file: str, socket_dir: str, is_followed: bool = False) -> str:
+def server_config(settings: PostgresSettings, *, clients_file: str, socket_dir: str, is_followed: bool) -> str:
     lines = {
         "listen_addresses": "*",
         "port": PORT,

@@ -84,12 +84,7 @@ class PostgresStore(Postgres):
     """The single or replicated database, depending on the settings. Its hostname is the same in both cases."""
 
     def __init__(
-        self,
-        name: str,
-        args: PostgresArgs,
-        config: Settings,
-        opts: pulumi.ResourceOptions,
-        aws_url: pulumi.Input[str] = "",
+        self, name: str, args: PostgresArgs, config: Settings, opts: pulumi.ResourceOptions, aws_url: pulumi.Input[str]
     ) -> None:
         self._config = config
         self._backups = config.backups.scheduled_backups(aws_url)

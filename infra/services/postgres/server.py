@@ -34,7 +34,7 @@ class PostgresArgs(StoreArgs):
 
     settings: PostgresSettings
     images: ImageSettings
-    is_followed: bool = False
+    is_followed: bool
     """Whether Debezium reads the server's write-ahead log."""
 
 
@@ -82,7 +82,7 @@ def _check_version(old: Inputs, new: Inputs) -> None:
         )
 
 
-def files(settings: PostgresSettings, *, is_followed: bool = False) -> dict[str, str]:
+def files(settings: PostgresSettings, *, is_followed: bool) -> dict[str, str]:
     """Returns the files to mount. The image has to provide only PostgreSQL's binaries."""
     clients = f"{CONFIG_DIR}/pg_hba.conf"
     return {
@@ -139,8 +139,6 @@ PostgreSQL takes it for a crashed backend, and drops all connections to recover.
 
 The PATH bypasses Debian's Perl wrapper, which uses three times as much CPU as pg_isready itself.
 """
-ANSWERS = TAKES_CONNECTIONS
-"""Programs written for earlier releases may import this name."""
 
 
 def metrics(args: PostgresArgs) -> core.ContainerArgs:

@@ -54,7 +54,7 @@ class DeployedCluster(ClusterClient):
         self.add("PersistentVolumeClaim", "redis/data", {"storageClassName": "gp3"}, {"phase": "Bound"})
         self.add("Vhost", "rabbitmq/eco2", {"name": "eco2", **BROKER}, READY)
         for name in ("scan-api", "scan-worker", "reward-worker"):
-            self.deployment(name, messages_of(name))
+            self.deployment(name, messages_of(name, None))
         for queue in topology.QUEUES:
             is_consumed = queue in topology.WORK_QUEUES or queue.name == topology.DEAD_SCANS
             self.queues[queue.name] = {"name": queue.name, "messages": 0, "consumers": int(is_consumed)}

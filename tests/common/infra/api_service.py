@@ -30,7 +30,9 @@ def exposure(*, pods_end_tls: bool = False, **overlay: object) -> Exposure:
     read = []
     record(lambda: read.append(settings.read(ApiSettings)), config)
     on_aws = bool(config["eco2:awsClusterName"])
-    return api_service.build_service_exposure(read[0], gateway.HTTP, on_aws=on_aws, pods_end_tls=pods_end_tls)
+    return api_service.build_service_exposure(
+        read[0], gateway.HTTP, on_aws=on_aws, pods_end_tls=pods_end_tls, high_availability=False
+    )
 
 
 def aws_annotations(of: Recording | Exposure) -> dict[str, str]:

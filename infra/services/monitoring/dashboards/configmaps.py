@@ -16,9 +16,9 @@ ALL = (PIPELINE, BROKERS, DEAD_LETTERS)
 @dataclass(frozen=True, kw_only=True)
 class DashboardsArgs:
     namespace: pulumi.Input[str]
-    builtin_model: bool = False
+    builtin_model: bool
     """Whether the stack runs the built-in model, which has a dashboard of its own."""
-    replicated_stores: bool = False
+    replicated_stores: bool
 
 
 class Dashboards(pulumi.ComponentResource):

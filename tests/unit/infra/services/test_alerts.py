@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from app.topology import DEAD_LETTER_QUEUES
 from app.topology import REPLAYED_QUEUES as REPLAYED
 from infra.config import settings
 from infra.library.monitoring.queries import of_queues
@@ -71,7 +72,7 @@ def test_thresholds_follow_worker_threads_unless_set(overlay: dict[str, Any], ex
 def test_queries_cover_all_dead_letter_queues() -> None:
     assert queries.REPLAYED == REPLAYED, "the alerts list the wrong replayed queues"
     kinds = [*queries.DEAD_LETTERS_FOR_PEOPLE, *queries.REPLAYED_DEAD_LETTERS, queries.UNDELIVERED_WEBHOOKS]
-    missing = set(queries.DEAD_LETTER_QUEUES) - set(kinds)
+    missing = {queue.name for queue in DEAD_LETTER_QUEUES} - set(kinds)
     assert {name.rpartition(".")[2] for name in missing} == {"unrouted"}
 
 

@@ -96,7 +96,9 @@ def test_settings_and_policy_agree_on_internal_load_balancers(
     record(lambda: read.append(settings.read(ApiSettings)), config)
     assert has_internal_load_balancer(read[0], on_aws=on_aws) == is_internal
 
-    exposed = api_service.build_service_exposure(read[0], gateway.HTTP, on_aws=on_aws)
+    exposed = api_service.build_service_exposure(
+        read[0], gateway.HTTP, on_aws=on_aws, pods_end_tls=False, high_availability=False
+    )
     balanced = changed(annotated(dict(exposed.annotations)), RANGES, [])
     balanced = changed(balanced, "spec.loadBalancerClass", exposed.load_balancer_class)
     cloud = [resource for resource in as_stack(prod).resources if on_aws and resource.type.startswith("aws:")]

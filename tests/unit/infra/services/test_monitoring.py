@@ -124,7 +124,9 @@ def test_secure_operator_is_scraped_with_a_token_for_metrics_only(certificate, t
     metrics = MetricsEndpoint(port=8443, is_secure=True, certificate=certificate)
     releases = replace(DEFAULT_RELEASES, topology=replace(DEFAULT_RELEASES.topology, metrics=metrics))
     rows = [row for row in rabbitmq_operator_targets(releases) if row.port == 8443]
-    stack = record(lambda: Targets("targets", TargetsArgs(rows=rows, broker="mq")))
+    stack = record(
+        lambda: Targets("targets", TargetsArgs(rows=rows, broker="mq", release="ours", existing_namespace=""))
+    )
     monitor = stack.one("ServiceMonitor", "messaging-topology-operator")
     [endpoint] = monitor.spec["endpoints"]
     assert (endpoint["scheme"], endpoint["tlsConfig"]) == ("https", tls)
