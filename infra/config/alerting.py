@@ -21,12 +21,12 @@ def _check_version(name: str, value: str) -> None:
 class AlertingSettings(Group):
     """The field names match those of ``AlertReceivers``, which marks the URLs as secrets."""
 
-    webhook_url: Annotated[str, Key("alertWebhookUrl", is_secret=True)] = field(default="", repr=False)
-    slack_url: Annotated[str, Key("alertSlackUrl", is_secret=True)] = field(default="", repr=False)
-    ports: Annotated[str, Key("alertReceiverPorts", port_numbers)] = "443"
-    cidrs: Annotated[str, Key("alertReceiverCidrs")] = ""
-    namespace: Annotated[str, Key("alertReceiverNamespace")] = ""
-    version: Annotated[str, Key("alertmanagerVersion", _check_version)] = ""
+    webhook_url: Annotated[str, Key("alertWebhookUrl", is_secret=True)] = field(repr=False)
+    slack_url: Annotated[str, Key("alertSlackUrl", is_secret=True)] = field(repr=False)
+    ports: Annotated[str, Key("alertReceiverPorts", port_numbers)]
+    cidrs: Annotated[str, Key("alertReceiverCidrs")]
+    namespace: Annotated[str, Key("alertReceiverNamespace")]
+    version: Annotated[str, Key("alertmanagerVersion", _check_version)]
 
     @property
     def receivers(self) -> AlertReceivers | None:

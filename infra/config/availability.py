@@ -11,9 +11,9 @@ _MIN_PODS = 2
 
 @dataclass(frozen=True, kw_only=True)
 class AvailabilitySettings(Group):
-    production: Annotated[bool, Key("production")] = False
-    high: Annotated[bool, Key("highAvailability")] = False
-    worker_surge: Annotated[bool, Key("workerSurge")] = True
+    production: Annotated[bool, Key("production")]
+    high: Annotated[bool, Key("highAvailability")]
+    worker_surge: Annotated[bool, Key("workerSurge")]
 
     def with_minimum_replicas(self, group: Group) -> Group:
         """Returns the group with at least two replicas if high availability is on."""

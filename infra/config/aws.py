@@ -29,7 +29,7 @@ class AwsSettings(Group):
     ebs_csi: Annotated[bool, Key("awsEbsCsi")]
     pod_identity_agent: Annotated[bool, Key("awsPodIdentityAgent")]
     repository: Annotated[str, Key("awsRepository")]
-    elasticache_token_update: Annotated[str, Key("elasticacheTokenUpdate", one_of("", ROTATE, SET))] = ""
+    elasticache_token_update: Annotated[str, Key("elasticacheTokenUpdate", one_of("", ROTATE, SET))]
     elasticache_node_type: Annotated[str, Key("elasticacheNodeType")]
     rds_instance_class: Annotated[str, Key("rdsInstanceClass")]
 

@@ -1,13 +1,12 @@
 """Settings for backing up and restoring PostgreSQL."""
 
 from dataclasses import dataclass, field
-from typing import Annotated, cast
+from typing import Annotated
 
 import pulumi
 
 from ..library.engine.checks import Check, at_least
 from ..library.engine.errors import SettingsError
-from ..library.kubernetes.flows import ANYWHERE
 from ..library.postgres import backups
 from ..library.settings.addresses import cidrs
 from ..library.settings.keys import Group, Key
@@ -22,20 +21,18 @@ def _check_if_set(check: Check) -> Check:
 class BackupSettings(Group):
     """A restore uses the same S3 service and credentials as the backups."""
 
-    url: Annotated[str, Key("backupUrl", _check_if_set(backups.check_url))] = ""
-    endpoint: Annotated[str, Key("backupEndpoint", backups.check_endpoint)] = ""
-    access_key_id: Annotated[str, Key("backupAccessKeyId", check_api_key)] = field(default="", repr=False)
-    secret_access_key: Annotated[str, Key("backupSecretAccessKey", check_api_key, is_secret=True)] = field(
-        default="", repr=False
-    )
-    role_arn: Annotated[str, Key("backupRoleArn", backups.check_role)] = ""
-    address_ranges: Annotated[str, Key("backupCidrs", cidrs)] = ANYWHERE
-    schedule: Annotated[str, Key("backupSchedule", backups.check_schedule)] = cast(str, backups.Backups.schedule)
-    retention_days: Annotated[int, Key("backupRetentionDays", at_least(1))] = cast(int, backups.Backups.retention_days)
-    max_age_hours: Annotated[int, Key("backupMaxAgeHours", at_least(1))] = cast(int, backups.Backups.max_age_hours)
-    restore_url: Annotated[str, Key("restoreUrl", _check_if_set(backups.check_url))] = ""
-    restore_time: Annotated[str, Key("restoreTime", _check_if_set(backups.format_utc))] = ""
-    by_aws: Annotated[bool, Key("awsBackups")] = False
+    url: Annotated[str, Key("backupUrl", _check_if_set(backups.check_url))]
+    endpoint: Annotated[str, Key("backupEndpoint", backups.check_endpoint)]
+    access_key_id: Annotated[str, Key("backupAccessKeyId", check_api_key)] = field(repr=False)
+    secret_access_key: Annotated[str, Key("backupSecretAccessKey", check_api_key, is_secret=True)] = field(repr=False)
+    role_arn: Annotated[str, Key("backupRoleArn", backups.check_role)]
+    address_ranges: Annotated[str, Key("backupCidrs", cidrs)]
+    schedule: Annotated[str, Key("backupSchedule", backups.check_schedule)]
+    retention_days: Annotated[int, Key("backupRetentionDays", at_least(1))]
+    max_age_hours: Annotated[int, Key("backupMaxAgeHours", at_least(1))]
+    restore_url: Annotated[str, Key("restoreUrl", _check_if_set(backups.check_url))]
+    restore_time: Annotated[str, Key("restoreTime", _check_if_set(backups.format_utc))]
+    by_aws: Annotated[bool, Key("awsBackups")]
 
     def __post_init__(self) -> None:
         super().__post_init__()

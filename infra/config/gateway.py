@@ -100,15 +100,15 @@ class GatewaySettings(Replicated):
     audience: Annotated[str, Key("authAudience")]
     jwks_uri: Annotated[str, Key("authJwksUri", check_keys_address)]
     jwks: Annotated[str, Key("authJwks", check_keys)]
-    audience_claim: Annotated[str, Key("authAudienceClaim", one_of("aud", "client_id"))] = "aud"
-    cors_origins: Annotated[str, Key("corsOrigins", _check_origins)] = ""
+    audience_claim: Annotated[str, Key("authAudienceClaim", one_of("aud", "client_id"))]
+    cors_origins: Annotated[str, Key("corsOrigins", _check_origins)]
     """A comma-separated list."""
-    tls_secret: Annotated[str, Key("gatewayTlsSecret", _check_secret_name)] = ""
-    allowed_hosts: Annotated[str, Key("allowedHosts", _check_hosts)] = ""
+    tls_secret: Annotated[str, Key("gatewayTlsSecret", _check_secret_name)]
+    allowed_hosts: Annotated[str, Key("allowedHosts", _check_hosts)]
     """A comma-separated list."""
-    client_cidrs: Annotated[str, Key("clientCidrs", check_optional_cidrs)] = ""
-    service_type: Annotated[str, Key("apiServiceType")] = ""
-    api_url: Annotated[str, Key("apiUrl")] = ""
+    client_cidrs: Annotated[str, Key("clientCidrs", check_optional_cidrs)]
+    service_type: Annotated[str, Key("apiServiceType")]
+    api_url: Annotated[str, Key("apiUrl")]
 
     @property
     def client_ranges(self) -> tuple[str, ...]:

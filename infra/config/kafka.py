@@ -52,8 +52,8 @@ class KafkaSettings(Component):
     secret: Annotated[str, Key("kafkaSecret")]
     replicas: Annotated[int, Key("kafkaReplicas", at_least(1))]
     storage: Annotated[str, Key("kafkaStorage", quantity)]
-    version: Annotated[str, Key("kafkaVersion", _check_version)] = "4.3.1"
-    metadata_version: Annotated[str, Key("kafkaMetadataVersion", _check_metadata_version)] = ""
+    version: Annotated[str, Key("kafkaVersion", _check_version)]
+    metadata_version: Annotated[str, Key("kafkaMetadataVersion", _check_metadata_version)]
 
     def __post_init__(self) -> None:
         super().__post_init__()

@@ -19,7 +19,7 @@ DAYS_OF_LONGEST_WINDOW = 3
 class MonitoringSettings(Component, PrometheusSettings):
     component = "prometheus"
     operator: Annotated[bool, Key("monitoringOperator")]
-    release: Annotated[str, Key("prometheusRelease")] = "prometheus"
+    release: Annotated[str, Key("prometheusRelease")]
     manifest: Annotated[str, Key("prometheusOperatorManifest")]
     sha256: Annotated[str, Key("prometheusOperatorManifestSha256")]
     version: Annotated[str, Key("prometheusVersion")]

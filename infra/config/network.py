@@ -33,23 +33,23 @@ class NetworkSettings(Group):
     """Lists of address ranges are separated by commas."""
 
     client_cidrs: Annotated[str, Key("clientCidrs", check_optional_cidrs)]
-    node_cidrs: Annotated[str, Key("nodeCidrs", cidrs)] = ",".join(_PRIVATE)
-    api_service_type: Annotated[str, Key("apiServiceType")] = ""
+    node_cidrs: Annotated[str, Key("nodeCidrs", cidrs)]
+    api_service_type: Annotated[str, Key("apiServiceType")]
     gateway_namespace: Annotated[str, Key("gatewayNamespace")]
     kubernetes_api_cidrs: Annotated[str, Key("kubernetesApiCidrs", cidrs)]
-    kubernetes_api_ports: Annotated[str, Key("kubernetesApiPorts", port_numbers)] = "443,6443"
-    webhook_namespace: Annotated[str, Key("webhookNamespace")] = ""
-    dns_pods: Annotated[str, Key("dnsPods", labelled_pods)] = "kube-system/k8s-app=kube-dns"
-    dns_cidrs: Annotated[str, Key("dnsCidrs", check_optional_cidrs)] = ""
-    dns_ports: Annotated[str, Key("dnsPorts", port_numbers)] = "53"
+    kubernetes_api_ports: Annotated[str, Key("kubernetesApiPorts", port_numbers)]
+    webhook_namespace: Annotated[str, Key("webhookNamespace")]
+    dns_pods: Annotated[str, Key("dnsPods", labelled_pods)]
+    dns_cidrs: Annotated[str, Key("dnsCidrs", check_optional_cidrs)]
+    dns_ports: Annotated[str, Key("dnsPorts", port_numbers)]
     model_cidrs: Annotated[str, Key("modelCidrs", cidrs)]
-    model_pod_port: Annotated[int, Key("modelPodPort", at_least(0))] = 0
-    jwks_cidrs: Annotated[str, Key("authJwksCidrs", cidrs)] = ANYWHERE
-    jwks_pod_port: Annotated[int, Key("authJwksPodPort", at_least(0))] = 0
+    model_pod_port: Annotated[int, Key("modelPodPort", at_least(0))]
+    jwks_cidrs: Annotated[str, Key("authJwksCidrs", cidrs)]
+    jwks_pod_port: Annotated[int, Key("authJwksPodPort", at_least(0))]
     store_cidrs: Annotated[str, Key("storeCidrs", cidrs)]
     otlp_cidrs: Annotated[str, Key("otlpCidrs", cidrs)]
-    otlp_pod_port: Annotated[int, Key("otlpPodPort", at_least(0))] = 0
+    otlp_pod_port: Annotated[int, Key("otlpPodPort", at_least(0))]
     prometheus_namespace: Annotated[str, Key("prometheusNamespace")]
     keda_namespace: Annotated[str, Key("kedaNamespace")]
-    strimzi_namespace: Annotated[str, Key("strimziNamespace")] = "strimzi"
+    strimzi_namespace: Annotated[str, Key("strimziNamespace")]
     istio: Annotated[bool, Key("istio")]

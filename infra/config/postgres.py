@@ -19,8 +19,8 @@ _BACK = "back"
 class PostgresOperatorSettings(Group):
     """The CloudNativePG operator, which highAvailability requires."""
 
-    whose: Annotated[str, Key("postgresOperator", one_of(_OWN, _EXISTING))] = _OWN
-    namespace: Annotated[str, Key("postgresOperatorNamespace", check_name)] = OPERATOR_NAMESPACE
+    whose: Annotated[str, Key("postgresOperator", one_of(_OWN, _EXISTING))]
+    namespace: Annotated[str, Key("postgresOperatorNamespace", check_name)]
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -44,7 +44,7 @@ def _check_direction(name: str, direction: str) -> None:
 class MoveSettings(Group):
     """Set for the one update that turns highAvailability on or off in a running stack."""
 
-    direction: Annotated[str, Key("moveStores", _check_direction)] = ""
+    direction: Annotated[str, Key("moveStores", _check_direction)]
 
     @property
     def is_forward(self) -> bool:

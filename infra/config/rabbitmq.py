@@ -25,11 +25,11 @@ class RabbitmqSettings(Component, BrokerSettings):
     termination_grace_seconds: Annotated[int, Key("rabbitmqTerminationGraceSeconds")]
     tls_secret: Annotated[str, Key("rabbitmqTlsSecret")]
     tls_ca: Annotated[str, Key("rabbitmqTlsCa")]
-    operators: Annotated[str, Key("rabbitmqOperators", one_of(_OWN, _SHARED, _EXISTING))] = _OWN
-    operators_namespace: Annotated[str, Key("rabbitmqOperatorsNamespace", check_name)] = OPERATORS_NAMESPACE
-    existing: Annotated[str, Key("rabbitmqExisting")] = ""
-    existing_namespace: Annotated[str, Key("rabbitmqExistingNamespace")] = ""
-    existing_has_policies: Annotated[bool, Key("rabbitmqExistingNetworkPolicies")] = False
+    operators: Annotated[str, Key("rabbitmqOperators", one_of(_OWN, _SHARED, _EXISTING))]
+    operators_namespace: Annotated[str, Key("rabbitmqOperatorsNamespace", check_name)]
+    existing: Annotated[str, Key("rabbitmqExisting")]
+    existing_namespace: Annotated[str, Key("rabbitmqExistingNamespace")]
+    existing_has_policies: Annotated[bool, Key("rabbitmqExistingNetworkPolicies")]
 
     def __post_init__(self) -> None:
         super().__post_init__()

@@ -2,7 +2,7 @@
 
 import json
 import re
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Annotated, Any
 from urllib.parse import urlsplit
 
@@ -10,7 +10,6 @@ import pulumi
 
 from ..library.engine.checks import at_least, one_of
 from ..library.engine.errors import SettingsError
-from ..library.kubernetes.resources import quantity
 from ..library.settings.addresses import check_optional_cidrs, cidrs
 from ..library.settings.keys import Group, Key
 from .checks import check_api_key, check_password
@@ -100,19 +99,17 @@ class ApiSettings(Autoscaled):
     """Empty means ClusterIP, without the user's consent to removing a load balancer."""
     outbox_max_entries: Annotated[int, Key("outboxMaxEntries", at_least(1))]
     state_ttl_seconds: Annotated[int, Key("stateTtlSeconds", at_least(60))]
-    user_open_scans: Annotated[int, Key("userOpenScans", at_least(0))] = 0
-    user_scans_per_day: Annotated[int, Key("userScansPerDay", at_least(0))] = 0
-    client_cidrs: Annotated[str, Key("clientCidrs", check_optional_cidrs)] = ""
-    allows_anonymous: Annotated[bool, Key("apiAllowAnonymous")] = False
-    allows_plain_http: Annotated[bool, Key("apiAllowPlainHttp")] = False
-    url: Annotated[str, Key("apiUrl", _check_url)] = ""
-    certificate_arn: Annotated[str, Key("apiCertificateArn", _check_certificate_arn)] = ""
-    load_balancer_class: Annotated[str, Key("apiLoadBalancerClass")] = ""
-    scheme: Annotated[str, Key("apiLoadBalancerScheme", one_of("", "internet-facing", "internal"))] = ""
-    service_annotations: Annotated[dict[str, object], Key("apiServiceAnnotations", _check_annotations)] = field(
-        default_factory=dict, hash=False
-    )
-    targets: Annotated[str, Key("apiLoadBalancerTargets", one_of("", "ip"))] = ""
+    user_open_scans: Annotated[int, Key("userOpenScans", at_least(0))]
+    user_scans_per_day: Annotated[int, Key("userScansPerDay", at_least(0))]
+    client_cidrs: Annotated[str, Key("clientCidrs", check_optional_cidrs)]
+    allows_anonymous: Annotated[bool, Key("apiAllowAnonymous")]
+    allows_plain_http: Annotated[bool, Key("apiAllowPlainHttp")]
+    url: Annotated[str, Key("apiUrl", _check_url)]
+    certificate_arn: Annotated[str, Key("apiCertificateArn", _check_certificate_arn)]
+    load_balancer_class: Annotated[str, Key("apiLoadBalancerClass")]
+    scheme: Annotated[str, Key("apiLoadBalancerScheme", one_of("", "internet-facing", "internal"))]
+    service_annotations: Annotated[dict[str, object], Key("apiServiceAnnotations", _check_annotations)]
+    targets: Annotated[str, Key("apiLoadBalancerTargets", one_of("", "ip"))]
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -192,7 +189,7 @@ class CharacterSettings(Replicated):
     """The Character service, and the Jobs that run beside it."""
 
     component = "character"
-    event_retention_days: Annotated[int, Key("eventRetentionDays", at_least(0))] = 0
+    event_retention_days: Annotated[int, Key("eventRetentionDays", at_least(0))]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -247,20 +244,16 @@ class ModelSettings(Replicated):
 
     component = "model"
     has_flat_keys = False
-    kind: Annotated[str, Key("model", one_of(_EXTERNAL, _BUILTIN))] = _EXTERNAL
+    kind: Annotated[str, Key("model", one_of(_EXTERNAL, _BUILTIN))]
     base_url: Annotated[str, Key("modelBaseUrl")]
     api_key: Annotated[pulumi.Output[str], Key("modelApiKey", check_api_key)]
     vision: Annotated[str, Key("modelVision")]
     answer: Annotated[str, Key("modelAnswer")]
-    timeout_seconds: Annotated[int, Key("modelTimeoutSeconds", at_least(1))] = 60
-    request_fields: Annotated[str, Key("modelRequestFields", _check_request_fields)] = ""
-    downloader: Annotated[str, Key("imageUrlDownloader", _check_downloader)] = ""
-    replicas: Annotated[int, Key("modelReplicas", at_least(1))] = 1
-    threads: Annotated[int, Key("modelThreads", at_least(1))] = 1
-    cpu_request: Annotated[str, Key("modelCpuRequest", quantity)] = "500m"
-    cpu_limit: Annotated[str, Key("modelCpuLimit", quantity)] = "2"
-    memory_request: Annotated[str, Key("modelMemoryRequest", quantity)] = "768Mi"
-    memory_limit: Annotated[str, Key("modelMemoryLimit", quantity)] = "1280Mi"
+    timeout_seconds: Annotated[int, Key("modelTimeoutSeconds", at_least(1))]
+    request_fields: Annotated[str, Key("modelRequestFields", _check_request_fields)]
+    downloader: Annotated[str, Key("imageUrlDownloader", _check_downloader)]
+    replicas: Annotated[int, Key("modelReplicas", at_least(1))]
+    threads: Annotated[int, Key("modelThreads", at_least(1))]
 
     def __post_init__(self) -> None:
         super().__post_init__()

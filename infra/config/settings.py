@@ -12,10 +12,12 @@ import pulumi
 
 from ..library.engine.checks import at_least
 from ..library.engine.errors import SettingsError
+from ..library.kubernetes import priority
+from ..library.kubernetes.cluster import Cluster
 from ..library.kubernetes.live_checks import check_whole_stack
 from ..library.kubernetes.resources import amount, quantity
 from ..library.protection.lifting import allow_unprotecting_whole_stack
-from ..library.settings.addresses import cidrs
+from ..library.settings.addresses import cidrs, port_numbers
 from ..library.settings.cluster import OperatorSettings, StorageSettings
 from ..library.settings.keys import CONFIG_NAMESPACE, Group, Key, declarations
 from ..library.settings.unread_settings import refuse_unread_settings
@@ -174,6 +176,21 @@ class Settings:
                 )
         if self.has_tls and self.api.url.startswith("http://"):
             raise SettingsError(f"apiUrl must start with https://: the API serves only HTTPS (got {self.api.url!r}).")
+
+    @property
+    def cluster(self) -> Cluster:
+        """The ``Cluster`` of the library's components. It has no Prometheus: the stack declares its own monitors."""
+        return Cluster(
+            images=self.images,
+            operators=self.operators,
+            storage_class=self.storage.storage_class,
+            protect_data=self.storage.protect_data,
+            priority_class=self.storage.priority_class or priority.ECO2,
+            node_domain=self.rabbitmq.node_domain,
+            api_cidrs=cidrs("kubernetesApiCidrs", self.network.kubernetes_api_cidrs),
+            api_ports=port_numbers("kubernetesApiPorts", self.network.kubernetes_api_ports),
+            webhook_namespace=self.network.webhook_namespace,
+        )
 
     @property
     def has_tls(self) -> bool:

@@ -9,8 +9,6 @@ import pulumi
 from ..application import model_timeout
 from ..application import topology as app_topology
 from ..config.settings import Settings
-from ..library.kubernetes import priority
-from ..library.kubernetes.cluster import Cluster
 from ..library.kubernetes.flows import Flow
 from ..library.rabbitmq.cluster import PLUGINS
 from ..library.rabbitmq.component import RabbitMQ
@@ -39,22 +37,14 @@ def declare_broker(config: Settings, *needed: pulumi.Resource) -> RabbitMQ:
         return RabbitMQ.existing(
             settings.existing,
             namespace=settings.existing_namespace,
-            cluster=Cluster(operators=config.operators),
+            cluster=config.cluster,
             tls_ca=settings.tls_ca,
             network_policies=settings.existing_has_policies,
             opts=after(*needed),
         )
-    cluster = Cluster(
-        images=config.images,
-        operators=config.operators,
-        storage_class=config.storage.storage_class,
-        protect_data=config.storage.protect_data,
-        priority_class=config.storage.priority_class or priority.ECO2,
-        node_domain=settings.node_domain,
-    )
     return RabbitMQ(
         CLUSTER,
-        cluster=cluster,
+        cluster=config.cluster,
         namespace=namespaces.RABBITMQ,
         replicas=settings.replicas,
         storage=settings.storage,

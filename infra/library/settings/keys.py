@@ -1,6 +1,6 @@
 """Maps the fields of a settings dataclass to Pulumi config keys, and reads and validates them."""
 
-from dataclasses import MISSING, dataclass, fields, replace
+from dataclasses import dataclass, fields, replace
 from functools import cache
 from pathlib import Path
 from typing import Any, ClassVar, get_args, get_origin, get_type_hints
@@ -50,13 +50,8 @@ class Group:
 
     @classmethod
     def values(cls, config: pulumi.Config) -> dict[str, Any]:
-        """Reads the fields. One whose key is unset and has no default in Pulumi.yaml keeps its own default."""
-        needed = {field.name for field in fields(cls) if field.default is MISSING}  # type: ignore[arg-type]
-        return {
-            field: value(config, type_, key)
-            for field, (type_, key) in cls.keys().items()
-            if field in needed or key.name in defaults() or config.get(key.name) is not None
-        }
+        """Reads the fields. An unset key gets its default from the package's Pulumi.yaml."""
+        return {field: value(config, type_, key) for field, (type_, key) in cls.keys().items()}
 
 
 def value(config: pulumi.Config, type_: type, key: Key) -> object:

@@ -9,8 +9,6 @@ import pulumi
 from pulumi_kubernetes.core import v1 as core
 
 from ...config.settings import Settings
-from ...library.kubernetes import priority
-from ...library.kubernetes.cluster import Cluster
 from ...library.kubernetes.flows import Flow, Namespace, pods_of
 from ...library.kubernetes.hooks import create_before_update_hook
 from ...library.kubernetes.labels import metadata_of
@@ -19,7 +17,6 @@ from ...library.postgres.backups import Backups
 from ...library.postgres.component import PostgreSQL
 from ...library.postgres.operator import get_operator_manifest
 from ...library.postgres.spec import ImportSource
-from ...library.settings.addresses import cidrs, port_numbers
 from ...library.stores.store import declare_service, declare_store_workload
 from ..namespaces import POSTGRES as NAMESPACE
 from . import guards, move
@@ -36,7 +33,7 @@ def operator_namespaces(config: Settings) -> list[str]:
 
 def verify_manifest(config: Settings) -> None:
     if config.installs_postgres_operator:
-        get_operator_manifest(_cluster_without_prometheus(config)).verified()
+        get_operator_manifest(config.cluster).verified()
 
 
 def runs_single_server(config: Settings) -> bool:
@@ -56,28 +53,13 @@ def list_network_flows(config: Settings, aws_url: pulumi.Input[str]) -> Iterator
 
 
 def _list_database_flows(config: Settings, aws_url: pulumi.Input[str]) -> Iterator[Flow]:
-    cluster = _cluster_without_prometheus(config)
+    cluster = config.cluster
     settings = config.postgres_operator
     buckets = [use.bucket for use in (config.backups.scheduled_backups(aws_url), config.backups._restore()) if use]
     operator = flows.OPERATOR if settings.is_own else Namespace(settings.namespace)
     yield from flows.list_instance_flows(cluster, INSTANCES, operator, buckets)
     if settings.is_own:
         yield from flows.list_operator_flows(cluster)
-
-
-def _cluster_without_prometheus(config: Settings) -> Cluster:
-    """Returns a ``Cluster`` without Prometheus, because the stack declares the monitors and alerts itself."""
-    return Cluster(
-        images=config.images,
-        operators=config.operators,
-        storage_class=config.storage.storage_class,
-        protect_data=config.storage.protect_data,
-        priority_class=config.storage.priority_class or priority.ECO2,
-        node_domain=config.rabbitmq.node_domain,
-        api_cidrs=cidrs("kubernetesApiCidrs", config.network.kubernetes_api_cidrs),
-        api_ports=port_numbers("kubernetesApiPorts", config.network.kubernetes_api_ports),
-        webhook_namespace=config.network.webhook_namespace,
-    )
 
 
 class PostgresStore(Postgres):
@@ -140,7 +122,7 @@ def _declare_instances(
     return make(
         move.CLUSTER,
         password=settings.password,
-        cluster=_cluster_without_prometheus(config),
+        cluster=config.cluster,
         namespace=NAMESPACE,
         database=DATABASE,
         owner=USER,

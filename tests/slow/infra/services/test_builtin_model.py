@@ -1,15 +1,12 @@
 """Tests the stack with the built-in model, and that a stack with an external model is unaffected."""
 
-from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from infra.config import settings
-from infra.config.services import ModelSettings
 from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.flows import Addresses, Flow
-from infra.library.settings.keys import defaults
 from infra.services.flows import SCAN_WORKER, flows
 from tests.common.infra.services import BUILTIN, IMAGE, NO_KEY
 from tests.common.policies.pack import recorded_stack, violations_by_rule
@@ -104,20 +101,6 @@ def test_invalid_model_settings_are_rejected(overlay: dict[str, Any], message: s
 
 def test_empty_model_key_is_accepted() -> None:
     load_settings(stack_config("dev", modelApiKey=""))
-
-
-def test_model_settings_default_without_schema_keys(monkeypatch: pytest.MonkeyPatch) -> None:
-    config = stack_config("dev")
-    keys = ("model", "modelImage", "modelReplicas", "modelThreads", "modelResources")
-    for key in keys:
-        del config[f"eco2:{key}"]
-    declared = load_settings(config).model
-    for key in keys:
-        monkeypatch.delitem(defaults(), key)
-    assert replace(load_settings(config).model, api_key=declared.api_key) == declared
-    assert declared == ModelSettings(
-        **{name: getattr(declared, name) for name in ("base_url", "api_key", "vision", "answer")}
-    )
 
 
 def test_model_url_may_have_query() -> None:
