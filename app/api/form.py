@@ -6,6 +6,7 @@ Parts of a form are identified by name alone, because clients differ in the file
 import encodings
 import pkgutil
 from collections.abc import AsyncIterator, Iterator
+from contextlib import suppress
 from encodings.aliases import aliases
 from http import HTTPStatus
 from typing import BinaryIO
@@ -195,7 +196,12 @@ def _decode_field(name: str, text: bytearray, declared: bytes) -> str:
     # Python's own lookup would cache every unknown name that a client sends.
     key = encodings.normalize_encoding(charset.lower())
     try:
-        return text.decode(_CODECS[aliases.get(key, key)])
+        codec = _CODECS[aliases.get(key, key)]
+        if codec == "latin_1":
+            # Java clients declare this charset by default, also for UTF-8. Real Latin-1 text is not valid UTF-8.
+            with suppress(UnicodeDecodeError):
+                return text.decode("utf-8-sig")
+        return text.decode(codec)
     except KeyError:
         cause = f"its charset {charset[:200]!r} is unknown"
     except UnicodeDecodeError:

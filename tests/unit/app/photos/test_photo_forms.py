@@ -102,6 +102,7 @@ def test_undecodable_field_is_refused(api: Api, charset: str, text: bytes, cause
         ("UTF-8", "utf-8-sig", "café"),
         ("utf-16", "utf-16-le", "can"),
         ("ISO-8859-1", "latin-1", "café"),
+        ("ISO-8859-1", "utf-8", QUESTION),
         ("ISO-8859-15", "iso8859-15", "5 €"),
         ("windows-1251", "cp1251", "банка"),
         ("Shift_JIS", "cp932", "空き缶①"),
