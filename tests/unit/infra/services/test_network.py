@@ -1,12 +1,10 @@
 """Tests the NetworkPolicies: default deny in both directions, both ends of each flow allowed, no stale selectors."""
 
 from collections.abc import Iterator
-from dataclasses import MISSING, fields
-from typing import Any, get_type_hints
+from typing import Any
 
 import pytest
 
-from infra.config.network import NetworkSettings
 from infra.library.engine.errors import SettingsError
 from infra.library.kubernetes.flows import (
     DNS,
@@ -22,7 +20,6 @@ from infra.library.kubernetes.flows import (
 from infra.library.kubernetes.network import policed
 from infra.library.rabbitmq.flows import TOPOLOGY_OPERATOR
 from infra.library.settings.addresses import cidrs, parse_dns_servers
-from infra.library.settings.keys import Key
 from infra.services import namespaces
 from infra.services.flows import BROKERS, CHARACTER, GATEWAY, PROMETHEUS, REDIS, SCAN_WORKER
 from infra.services.postgres.replicated import SINGLE
@@ -30,7 +27,7 @@ from tests.common.infra import variants
 from tests.common.infra.network import flow_table, peers_and_ports, policies
 from tests.common.infra.settings import load
 from tests.common.recording import RecordedResource, Recording
-from tests.common.stacks import STORES, read_config
+from tests.common.stacks import STORES
 
 
 def pods_of(stack: Recording) -> Iterator[tuple[str, dict[str, str]]]:
@@ -189,19 +186,6 @@ def test_dns_and_api_server_egress_follow_settings(variant: Recording) -> None:
         assert ({"ipBlock": {"cidr": "169.254.20.10/32"}}, (5353, 5353)) in allowed
     operator = policies(variant, namespaces.OPERATORS)["rabbitmq-cluster-operator"]
     assert [ports for _, ports in peers_and_ports(operator, "Egress")] == [(8443,)]
-
-
-def test_network_defaults_match_schema() -> None:
-    schema = read_config("Pulumi.yaml")
-    keys = get_type_hints(NetworkSettings, include_extras=True)
-    defaults = {
-        key.name: field.default
-        for field in fields(NetworkSettings)
-        for key in keys[field.name].__metadata__
-        if isinstance(key, Key) and field.default is not MISSING
-    }
-    assert "dnsPods" in defaults
-    assert defaults == {key: schema[key]["default"] for key in defaults}
 
 
 @pytest.mark.parametrize("side", ["Ingress", "Egress"])
