@@ -15,7 +15,6 @@ from ..config.kafka import addresses
 from ..config.network import LOAD_BALANCER, client_ranges
 from ..config.services import KEDA
 from ..config.settings import Settings
-from ..library.kubernetes.cluster import Cluster, Operators
 from ..library.kubernetes.flows import (
     ANYWHERE,
     EVERY_NAMESPACE,
@@ -131,15 +130,9 @@ def _broker_pods(config: Settings) -> Pods:
 
 def _list_broker_flows(config: Settings) -> Iterator[Flow]:
     """Yields the connections of RabbitMQ and its clients. The owner of existing brokers or operators allows theirs."""
-    broker, network = config.rabbitmq, config.network
+    broker, cluster = config.rabbitmq, config.cluster
     for client in _select_pods(config, lambda service: service.broker_user is not None):
         yield Flow(client, _broker_pods(config), (rabbitmq.amqp_port(broker),))
-    cluster = Cluster(
-        api_cidrs=cidrs("kubernetesApiCidrs", network.kubernetes_api_cidrs),
-        api_ports=port_numbers("kubernetesApiPorts", network.kubernetes_api_ports),
-        webhook_namespace=network.webhook_namespace,
-        operators=Operators(topology_webhooks=config.operators.topology_webhooks),
-    )
     if broker.own_operators:
         releases = load_releases(config.operators)
         yield from of_brokers(cluster, BROKERS, TOPOLOGY_OPERATOR)
