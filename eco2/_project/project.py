@@ -142,8 +142,7 @@ def prepare_project(checkout: Checkout) -> None:
     if checkout.project.parent == checkout.scratch:
         shutil.rmtree(checkout.project, ignore_errors=True)
         create_project(checkout, checkout.project, "stack", name="eco2")
-        if sys.prefix != sys.base_prefix:
-            requirements.declare_toolchain(checkout.project, Path(sys.prefix))
+        requirements.declare_toolchain(checkout.project, Path(sys.prefix) if sys.prefix != sys.base_prefix else None)
     if warning := requirements.version_mismatch_warning(checkout, checkout.project):
         say(f"warning: {warning}")
     requirements.install_requirements(checkout.project)

@@ -37,17 +37,19 @@ _UNDECLARED = re.compile(r"""(?m)^runtime: *["']?python["']?(?= *(#.*)?$)""")
 _INSTALL_SECONDS = 1800
 
 
-def declare_toolchain(folder: Path, virtualenv: Path) -> list[Path]:
+def declare_toolchain(folder: Path, virtualenv: Path | None) -> list[Path]:
     """Name the toolchain and the environment in each project file that has a bare ``runtime: python``.
 
-    ``virtualenv`` is absolute, or relative to the folder. Returns the changed files.
+    ``virtualenv`` is absolute, or relative to the folder. Without one, Pulumi uses the Python on PATH. Returns the
+    changed files.
     """
     changed = []
-    for file, path in ((folder / "Pulumi.yaml", virtualenv), (folder / PACK, ".." / virtualenv)):
+    for file, to_root in ((folder / "Pulumi.yaml", "."), (folder / PACK, "..")):
         text = read_text(file).replace("\r\n", "\n")
         if match := _UNDECLARED.search(text):
-            options = f"    toolchain: pip\n    virtualenv: {json.dumps(path.as_posix(), ensure_ascii=False)}"
-            runtime = f"runtime:\n  name: python\n  options:\n{options}"
+            runtime = "runtime:\n  name: python\n  options:\n    toolchain: pip"
+            if virtualenv:
+                runtime += f"\n    virtualenv: {json.dumps((to_root / virtualenv).as_posix(), ensure_ascii=False)}"
             file.write_text(text[: match.start()] + runtime + text[match.end() :], "utf-8")
             changed.append(file)
     return changed
