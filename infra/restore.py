@@ -94,7 +94,10 @@ def save(file: Path) -> None:
 
 
 def bind(file: Path) -> None:
-    secrets = json.loads(file.read_bytes())
+    try:
+        secrets = json.loads(file.read_bytes())
+    except ValueError as error:
+        raise RestoreError(f"{file} is not the JSON that `save` writes: {error}") from None
     wait_until_gone()
     volumes = newest(left_behind(found("persistentvolumes"), found("persistentvolumeclaims")))
     if not volumes:

@@ -59,12 +59,12 @@ class BackupSettings(Group):
             )
 
     @property
-    def _is_enabled(self) -> bool:
+    def is_enabled(self) -> bool:
         return bool(self.url) or self.by_aws
 
     def scheduled_backups(self, aws_url: pulumi.Input[str] = "") -> backups.Backups | None:
         """``aws_url`` is the bucket that ``awsBackups`` creates if ``backupUrl`` names none."""
-        if not self._is_enabled:
+        if not self.is_enabled:
             return None
         return backups.Backups(
             bucket=self._build_bucket_args(self.url or aws_url),
@@ -73,7 +73,7 @@ class BackupSettings(Group):
             max_age_hours=self.max_age_hours,
         )
 
-    def _restore(self) -> backups.Restore | None:
+    def requested_restore(self) -> backups.Restore | None:
         if not self.restore_url:
             return None
         return backups.Restore(bucket=self._build_bucket_args(self.restore_url), time=self.restore_time)

@@ -13,6 +13,6 @@ PostgreSQL(
     database="character",
     owner="postgres",
     resources=Resources(cpu_request="50m", cpu_limit="1", memory_request="256Mi", memory_limit="1Gi"),
-    restore=config.backups._restore(),
+    restore=config.backups.requested_restore(),
     install_operator=False,
 )

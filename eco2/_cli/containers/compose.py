@@ -75,7 +75,7 @@ class Compose(ABC):
         filters = (f"--filter=label=com.docker.compose.{label}" for label in labels)
         return self.run_engine("ps", "--all", "--quiet", "--no-trunc", *filters).split()
 
-    def _fetch_weights(self, image: str) -> None:
+    def fetch_weights(self, image: str) -> None:
         """Fetches the weights in a container of the built-in model's ``image``."""
         self.environment["WEIGHTS_MOUNT"] = weights.fetch_weights(
             self.engine, image, self.compose_variables, self.checkout.folder
@@ -114,7 +114,7 @@ class DockerCompose(Compose):
         if self.has_builtin_model:
             if not self.compose_variables.get("BUILTIN_MODEL_IMAGE"):
                 self._run_or_raise("build", "model")
-            self._fetch_weights(self.get_service_image("model"))
+            self.fetch_weights(self.get_service_image("model"))
         yield
 
     def get_service_image(self, service: str) -> str:

@@ -61,7 +61,7 @@ class PodmanCompose(BasePodmanCompose):
         with _image_lock(fcntl.LOCK_SH):
             self.load_images()
             if self.has_builtin_model:
-                self._fetch_weights(self.environment["BUILTIN_MODEL_IMAGE"])
+                self.fetch_weights(self.environment["BUILTIN_MODEL_IMAGE"])
             if self._was_killed():
                 self.read("down")
             yield

@@ -65,7 +65,7 @@ class UserPodmanCompose(BasePodmanCompose):
         if self.has_builtin_model:
             options = ("--file=app/builtin_model/Dockerfile", "--target=service")
             self._pull_or_build("BUILTIN_MODEL_IMAGE", "builtin-model", *options)
-            self._fetch_weights(self.environment["BUILTIN_MODEL_IMAGE"])
+            self.fetch_weights(self.environment["BUILTIN_MODEL_IMAGE"])
         yield
 
     def _check_network(self) -> None:

@@ -19,6 +19,6 @@ def build_alert_groups(config: Settings) -> dict[str, Sequence[Rule]]:
         own = f'namespace="{namespaces.REDIS}"'
         by_group["eco2-redis"] = list(build_redis_alerts(REDIS.name, SENTINELS.name, replicated.PODS, own))
     if config.has_replicated_postgres:
-        backup_hours = config.backups.max_age_hours if config.backups._is_enabled else 0
+        backup_hours = config.backups.max_age_hours if config.backups.is_enabled else 0
         by_group["eco2-postgres"] = list(build_postgres_alerts(INSTANCES.name, CLUSTER, INSTANCE_COUNT, backup_hours))
     return by_group

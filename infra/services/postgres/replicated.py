@@ -55,7 +55,9 @@ def list_network_flows(config: Settings, aws_url: pulumi.Input[str]) -> Iterator
 def _list_database_flows(config: Settings, aws_url: pulumi.Input[str]) -> Iterator[Flow]:
     cluster = config.cluster
     settings = config.postgres_operator
-    buckets = [use.bucket for use in (config.backups.scheduled_backups(aws_url), config.backups._restore()) if use]
+    buckets = [
+        use.bucket for use in (config.backups.scheduled_backups(aws_url), config.backups.requested_restore()) if use
+    ]
     operator = flows.OPERATOR if settings.is_own else Namespace(settings.namespace)
     yield from flows.list_instance_flows(cluster, INSTANCES, operator, buckets)
     if settings.is_own:
@@ -135,7 +137,7 @@ def _declare_instances(
             if key != "shared_buffers"
         },
         backups=backups,
-        restore=config.backups._restore(),
+        restore=config.backups.requested_restore(),
         install_operator=config.postgres_operator.is_own,
         operator_namespace=config.postgres_operator.namespace,
         create_namespaces=False,
