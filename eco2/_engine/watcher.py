@@ -9,12 +9,12 @@ from eco2._base.errors import CliError
 from eco2._engine.events import Step
 from eco2._engine.kubectl import ClusterClient
 from eco2._engine.state import Resource, metadata_of
+from infra.library.kubernetes.api import Object
 from infra.library.kubernetes.pod_failures import (
     RESOURCES,
     SCALE_UPS,
     Cause,
     FailureDetector,
-    Object,
     Problem,
     find_problem,
     list_problems,

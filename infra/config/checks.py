@@ -3,18 +3,14 @@
 import re
 from collections.abc import Mapping
 
-from ..library.engine.checks import PASSWORD
+from ..library.engine import checks
 from ..library.engine.errors import SettingsError
 
 STORE_PASSWORD_LENGTH = 128
 
 
 def check_password(name: str, value: str) -> None:
-    if PASSWORD.fullmatch(value) is None:
-        raise SettingsError(
-            f"{name} must be 16 or more of the characters A-Z a-z 0-9 . _ ~ + / = -. "
-            f"Use: pulumi config set --secret {name} $(openssl rand -hex 24)"
-        )
+    checks.check_password(name, value, f"Use: pulumi config set --secret {name} $(openssl rand -hex 24)")
 
 
 def check_api_key(name: str, value: str) -> None:

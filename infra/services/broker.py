@@ -9,6 +9,7 @@ import pulumi
 from ..application import model_timeout
 from ..application import topology as app_topology
 from ..config.settings import Settings
+from ..library.engine import resource_types
 from ..library.kubernetes.flows import Flow
 from ..library.rabbitmq.cluster import PLUGINS
 from ..library.rabbitmq.component import RabbitMQ
@@ -21,7 +22,7 @@ from . import namespaces
 CLUSTER = "eco2-rabbitmq"
 """The RabbitmqCluster's name, by which the operator labels its pods."""
 
-_WITHOUT_PARENT = ("eco2:operators:Operator", "eco2:rabbitmq:Broker")
+_WITHOUT_PARENT = (resource_types.OPERATOR, resource_types.BROKER)
 """Component types that have no parent in the state of stacks from earlier releases."""
 
 

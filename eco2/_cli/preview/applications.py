@@ -6,12 +6,12 @@ import re
 from eco2._cli.preview import dashboards, pods, safeguards
 from eco2._cli.preview.differences import Difference, get_value_at_path, list_leaves
 from eco2._engine.events import Json, Step
+from infra.library.engine.resource_types import OPERATOR
 
 _SERVERS = ("apps/DaemonSet", "apps/Deployment", "apps/ReplicaSet", "core/Pod")
 _JOBS = ("batch/CronJob", "batch/Job")
 """These may use a store's image as a client."""
 _BROKER = "rabbitmq.com/RabbitmqCluster"
-_OPERATOR = "eco2:operators:Operator"
 _GATEWAY = "eco2:gateway:Gateway"
 """Its configuration decides which requests reach the services."""
 _REFERENCES = {"core/ConfigMap": "configmap", "core/Secret": "secret"}
@@ -26,7 +26,7 @@ def is_application(step: Step, stack: list[Step]) -> bool:
 
 
 def _is_part_of_platform(step: Step) -> bool:
-    return _OPERATOR in step.parent_types or str(step.metadata.get("namespace")).startswith("kube-")
+    return OPERATOR in step.parent_types or str(step.metadata.get("namespace")).startswith("kube-")
 
 
 def avoids_dedicated_nodes(step: Step, stack: list[Step]) -> bool:

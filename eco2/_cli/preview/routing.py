@@ -8,6 +8,7 @@ from eco2._engine.events import Events, Json, Step
 from eco2._routing.findings import group_problems
 from eco2._routing.losses import list_discards
 from eco2._routing.objects import Problem
+from infra.library.engine.resource_types import RABBITMQ_PREFIX
 from policies.decoding import unwrap_properties
 from policies.resources import Properties, Resource, Stack
 from policies.topology import checks
@@ -31,7 +32,7 @@ _CHECKS = {
 
 def add_changes(report: Report, events: Events) -> None:
     """Adds the updates that the operator cannot apply, and new routing problems. Call it after ``add_failures``."""
-    steps = [step for step in events.steps.values() if step.type.startswith(("kubernetes:rabbitmq.com/", PACKAGE))]
+    steps = [step for step in events.steps.values() if step.type.startswith((RABBITMQ_PREFIX, PACKAGE))]
     # A failed preview may lack resources, which would look like missing queues.
     is_complete = not events.errors and Section.REFUSED not in report.entries
     if is_complete and any(step.operation != "same" for step in steps):

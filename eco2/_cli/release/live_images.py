@@ -10,7 +10,7 @@ from eco2._cli.stack import Stack
 from eco2._engine.history import Update
 from eco2._engine.kubectl import ClusterClient, Object, name_of, namespace_of
 from eco2._engine.state import Resource, container_images, kubectl_type
-from infra.library.engine.resource_types import DEPLOYMENT, JOB
+from infra.library.engine.resource_types import DEPLOYMENT, JOB, STATEFUL_SET
 from infra.library.kubernetes.pod_failures import list_owned
 
 _FIELD_MANAGER = "pulumi-kubernetes"
@@ -18,7 +18,7 @@ _FIELD_MANAGER = "pulumi-kubernetes"
 _WORKLOADS = (
     DEPLOYMENT,
     JOB,
-    "kubernetes:apps/v1:StatefulSet",
+    STATEFUL_SET,
     "kubernetes:apps/v1:DaemonSet",
     "kubernetes:batch/v1:CronJob",
 )

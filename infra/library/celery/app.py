@@ -16,6 +16,7 @@ from ..kubernetes import volumes as volume_checks
 from ..kubernetes.autoscaling import COUNTER_TAGS, Scaled, by_cpu, by_queue_length, queue_trigger
 from ..kubernetes.changes import with_fixed_location
 from ..kubernetes.children import when_ready
+from ..kubernetes.conditions import SKIP_AWAIT
 from ..kubernetes.credentials import fingerprint, secret
 from ..kubernetes.flows import Namespace, Pods
 from ..kubernetes.job import Job, find_rolled_back_image
@@ -390,7 +391,7 @@ class CeleryApp(pulumi.ComponentResource):
         spec.storage_class_name = storage_class or None
         spec.access_modes = [access]
         # Many StorageClasses provision a volume only after its pod has been scheduled.
-        annotations = volume_checks.request_annotation(size, storage_class, access) | {"pulumi.com/skipAwait": "true"}
+        annotations = volume_checks.request_annotation(size, storage_class, access) | SKIP_AWAIT
         metadata = self._plan.build_metadata(name, annotations)
         opts = volume_checks.options_with_volume_checks(
             volume_checks.CLAIM, self._child_options(*self.namespaces), protect=cluster.protect_data

@@ -10,7 +10,16 @@ from typing import Literal, Self
 import pulumi
 from pulumi_kubernetes.core import v1 as core
 
-from ..engine.checks import DNS_LABEL, check_integer, check_labels, check_strings, check_type, one_of, parse_duration
+from ..engine.checks import (
+    DNS_LABEL,
+    LAST_PORT,
+    check_integer,
+    check_labels,
+    check_strings,
+    check_type,
+    one_of,
+    parse_duration,
+)
 from ..engine.errors import SettingsError
 from ..engine.inputs import InputList, InputMap, accepts_inputs, derive, is_plain, when_known
 from ..kubernetes.flows import INTERNET, Addresses, Namespace, Peer, Pods
@@ -317,7 +326,7 @@ class Egress:
         if not self.ports:
             raise SettingsError("Egress needs at least one port.")
         for port in self.ports:
-            check_integer("Egress' port", port, 1, 65535)
+            check_integer("Egress' port", port, 1, LAST_PORT)
 
     @classmethod
     @accepts_inputs

@@ -11,6 +11,7 @@ import pulumi
 
 from ..engine.inputs import InputMap, derive, merge_maps, reshape
 from ..kubernetes.readiness_gates import READINESS_GATE_LABELS
+from .https import ALB
 from .web import Ingress, Server, Web
 
 T = TypeVar("T")
@@ -21,7 +22,6 @@ _CLASS = "kubernetes.io/ingress.class"
 _GKE_CLASSES = ("gce", "gce-internal", "gce-regional-external")
 _POD_ENDPOINTS_ON_GKE = {"cloud.google.com/neg": '{"ingress":true}'}
 """GKE refuses a ClusterIP Service without this annotation, and adds it by itself only on some clusters."""
-_ALB = "alb.ingress.kubernetes.io/"
 _ALB_REQUEST_SETTINGS = ("healthcheck-path", "healthcheck-port", "success-codes", "backend-protocol-version")
 _ALB_SUCCESS_CODES = "200-499"
 """Django answers 400 to an IP address. The controller registers only pods whose own probes succeed."""
@@ -55,7 +55,7 @@ def service_annotations(server: Server, path: pulumi.Input[str]) -> InputMap[str
     """
     if not (route := ingress_of(server)):
         return {}
-    check = {f"{_ALB}healthcheck-path": path, f"{_ALB}success-codes": _ALB_SUCCESS_CODES}
+    check = {f"{ALB}healthcheck-path": path, f"{ALB}success-codes": _ALB_SUCCESS_CODES}
     # The Service's annotations would override those of the Ingress.
     for_alb = reshape(lambda given: {} if _has_own_alb_check(given) else check, route.annotations)
     return merge_maps(for_alb, choose_for_gke(server, _POD_ENDPOINTS_ON_GKE, {}))
@@ -87,4 +87,4 @@ def warn_if_gke_lacks_path(name: str, web: Web) -> None:
 
 
 def _has_own_alb_check(given: Collection[str]) -> bool:
-    return any(f"{_ALB}{setting}" in given for setting in _ALB_REQUEST_SETTINGS)
+    return any(f"{ALB}{setting}" in given for setting in _ALB_REQUEST_SETTINGS)

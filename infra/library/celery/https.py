@@ -3,7 +3,7 @@
 from collections.abc import Collection
 
 _TRAEFIK = "traefik.ingress.kubernetes.io/router."
-_ALB = "alb.ingress.kubernetes.io/"
+ALB = "alb.ingress.kubernetes.io/"
 _CHALLENGE_IN_PLACE = "acme.cert-manager.io/http01-edit-in-place"
 """With this annotation, cert-manager answers HTTP-01 challenges through the app's Ingress instead of a separate one."""
 _NEED_HTTP_ON_GKE = (
@@ -34,7 +34,7 @@ def default_annotations(given: Collection[str]) -> dict[str, str]:
     """
     annotations = {
         # ssl-redirect is not a default, because it also affects all other Ingresses of a shared load balancer.
-        f"{_ALB}listen-ports": '[{"HTTP":80},{"HTTPS":443}]' if f"{_ALB}ssl-redirect" in given else '[{"HTTPS":443}]',
+        f"{ALB}listen-ports": '[{"HTTP":80},{"HTTPS":443}]' if f"{ALB}ssl-redirect" in given else '[{"HTTPS":443}]',
     }
     if not any(key in given for key in (f"{_TRAEFIK}entrypoints", _CHALLENGE_IN_PLACE)):
         annotations[f"{_TRAEFIK}tls"] = "true"

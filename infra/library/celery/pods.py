@@ -9,6 +9,7 @@ from pulumi_kubernetes.core import v1 as core
 
 from ..engine.checks import parse_duration
 from ..engine.inputs import InputMap, derive, merge_maps, reshape
+from ..kubernetes.conditions import SKIP_AWAIT
 from ..kubernetes.credentials import FINGERPRINT, fingerprint, plain_env, secret_env
 from ..kubernetes.job import JobArgs
 from ..kubernetes.probes import Port
@@ -44,8 +45,6 @@ _NGINX_STOP_SECONDS = 2
 """The app stops this much later than nginx, so that it still accepts nginx's last requests."""
 _MIGRATION_RETRIES = 2
 """Retries start after 10 s and 20 s. Some clusters apply NetworkPolicies only seconds after a pod has started."""
-_SKIP_AWAIT = {"pulumi.com/skipAwait": "true"}
-"""Pulumi would wait for a pod behind the Service."""
 
 Variables = InputMap[str]
 
@@ -92,7 +91,8 @@ def build_web_args(plan: AppPlan, web: Web, secrets: Variables) -> WorkloadArgs:
     headers = {"Host": host, "X-Forwarded-Proto": "https"}
     annotations = {WEB_ADDRESS: derive("{}{}".format, host, web.health_path or "/")}
     if not web.replicas:
-        annotations |= _SKIP_AWAIT
+        # Pulumi would wait for a pod behind the Service.
+        annotations |= SKIP_AWAIT
     probes = PortProbes(startup_seconds=_START_SECONDS, path=web.health_path, headers=headers)
     if not web.static:
         probes = _with_readiness_for_gke(web, port, probes, replace(probes, headers={"Host": host}))
@@ -120,7 +120,7 @@ def _with_health_check(server: Web | Flower, exposure: Exposure, path: pulumi.In
     """A new pod may wait for the load balancer's check, so the Service that sets it must not wait for the pods."""
     if not health_checks.ingress_of(server):
         return exposure
-    annotations = merge_maps(exposure.annotations, _SKIP_AWAIT, health_checks.service_annotations(server, path))
+    annotations = merge_maps(exposure.annotations, SKIP_AWAIT, health_checks.service_annotations(server, path))
     return replace(exposure, annotations=annotations, after_rollout=False)
 
 

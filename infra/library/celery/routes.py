@@ -7,6 +7,7 @@ from pulumi_kubernetes.apiextensions import CustomResource
 from pulumi_kubernetes.networking import v1 as networking
 
 from ..engine.inputs import derive, merge_maps, reshape
+from ..kubernetes.conditions import SKIP_AWAIT
 from ..kubernetes.flows import ANYWHERE, EVERY_NAMESPACE, Addresses, Flow, Namespace, Peer, Pods
 from . import health_checks, https
 from .deployed_routes import with_plain_http_check
@@ -58,7 +59,7 @@ def _declare_ingress(
     given = merge_maps(issuer, health_checks.class_annotation(route), route.annotations)
     defaults = {} if route.https_only is False else reshape(https.default_annotations, given)
     # Pulumi would wait ten minutes for an address, which some controllers never report. `eco2 doctor` checks it.
-    annotations = merge_maps({"pulumi.com/skipAwait": "true"}, _ALB_TARGETS, defaults, given)
+    annotations = merge_maps(SKIP_AWAIT, _ALB_TARGETS, defaults, given)
     metadata = plan.build_metadata(service, annotations)
     networking.Ingress(service, with_plain_http_check(route, opts), metadata=metadata, spec=spec)
 

@@ -6,7 +6,7 @@ from dataclasses import KW_ONLY, dataclass, field
 
 import pulumi
 
-from ..engine.checks import check_integer, check_name, check_strings, check_type
+from ..engine.checks import LAST_PORT, check_integer, check_name, check_strings, check_type
 from ..engine.errors import SettingsError
 from ..engine.inputs import InputMap, accepts_inputs, is_plain
 from ..kubernetes.resources import Resources
@@ -140,7 +140,7 @@ class Web(Server):
     def __post_init__(self) -> None:
         super().__post_init__()
         checks.check_command("Web's command", self.command)
-        check_integer("Web's port", self.port, 1, 65535)
+        check_integer("Web's port", self.port, 1, LAST_PORT)
         checks.check_static(self.static)
         if self.static and self.port == checks.NGINX_PORT:
             raise SettingsError(f"Web's port cannot be {self.port} with static, because nginx listens on it.")

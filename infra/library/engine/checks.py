@@ -2,21 +2,23 @@
 
 import re
 import ssl
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from ipaddress import ip_network
 from typing import Any
 
 import pulumi
 
 from .errors import SettingsError
-from .inputs import when_known
+from .inputs import is_plain, when_known
 
 DIGEST = re.compile(r"[^@\s]+@sha256:[0-9a-f]{64}")
-PASSWORD = re.compile(r"[A-Za-z0-9._~+/=-]{16,}")
+_PASSWORD = re.compile(r"[A-Za-z0-9._~+/=-]{16,}")
 """Matches passwords that need no quoting in a configuration file and are too long to guess from a digest."""
 DNS_LABEL = re.compile(r"[a-z]([a-z0-9-]*[a-z0-9])?")
 FIXED_VERSION = (
     "a tag other than latest, or a digest: otherwise nodes can run different versions, and you cannot roll back."
 )
+LAST_PORT = 65535
 _DURATION = re.compile(r"(?:([0-9]{1,6})h)?(?:([0-9]{1,6})m)?(?:([0-9]{1,6})s)?")
 _LONGEST_SECONDS = 24 * 3600
 
@@ -111,6 +113,35 @@ def check_strings(name: str, values: object) -> None:
     """Requires a list of strings. Rejects a single string, which Python would treat as a list of letters."""
     if isinstance(values, str) or not isinstance(values, Sequence) or not all(isinstance(v, str) for v in values):
         raise SettingsError(f'{name} must be a list of strings, such as ["one", "two"] (got {values!r}).')
+
+
+def check_ports(name: str, ports: object) -> None:
+    if not _are_all_valid(lambda port: port in range(1, LAST_PORT + 1), ports):
+        raise SettingsError(f"{name} must be a list of numbers from 1 to {LAST_PORT} (got {ports!r}).")
+
+
+def check_cidrs(name: str, cidrs: object) -> None:
+    if not _are_all_valid(_is_cidr, cidrs):
+        raise SettingsError(f"{name} must be a list of ranges such as 10.0.0.0/8 (got {cidrs!r}).")
+
+
+def _are_all_valid(is_valid: Callable[[Any], bool], values: object) -> bool:
+    """An empty list is invalid, because it would make a NetworkPolicy allow everything."""
+    return not is_plain(values) or (isinstance(values, Iterable) and bool(values) and all(map(is_valid, values)))
+
+
+def _is_cidr(value: Any) -> bool:
+    try:
+        ip_network(value)
+    except (TypeError, ValueError):
+        return False
+    return True
+
+
+def check_password(name: str, value: object, advice: str = "") -> None:
+    """The error omits the value, and ends with ``advice``."""
+    if not isinstance(value, str) or _PASSWORD.fullmatch(value) is None:
+        raise SettingsError(f"{name} must be 16 or more of the characters A-Z a-z 0-9 . _ ~ + / = -. {advice}".rstrip())
 
 
 def parse_duration(name: str, duration: object) -> int:

@@ -3,6 +3,8 @@
 from collections.abc import Mapping
 from typing import Any
 
+from .resource_types import SECRET, STATEFUL_SET
+
 GENERATED_SECRET = "generated-secret"
 """The component label of the Secrets for an app's ``generated_secrets``."""
 
@@ -27,9 +29,9 @@ def holds_data(type_token: str, inputs: Mapping[str, Any]) -> bool:
     metadata = inputs.get("metadata")
     labels = metadata.get("labels") if isinstance(metadata, Mapping) else None
     component = labels.get("app.kubernetes.io/component") if isinstance(labels, Mapping) else None
-    if type_token == "kubernetes:core/v1:Secret":
+    if type_token == SECRET:
         return component == GENERATED_SECRET
-    if type_token == "kubernetes:apps/v1:StatefulSet" and component == "sentinel":
+    if type_token == STATEFUL_SET and component == "sentinel":
         return False
     package, _, rest = type_token.partition(":")
     kinds = {"kubernetes": _KUBERNETES_KINDS, "aws": _AWS_KINDS}.get(package, {})

@@ -1,4 +1,14 @@
-"""Pulumi's type tokens for Kubernetes workloads. The components and the ``eco2`` command both use them."""
+"""Pulumi's type tokens that several modules use."""
 
+CONFIG_MAP = "kubernetes:core/v1:ConfigMap"
 DEPLOYMENT = "kubernetes:apps/v1:Deployment"
 JOB = "kubernetes:batch/v1:Job"
+NAMESPACE = "kubernetes:core/v1:Namespace"
+SECRET = "kubernetes:core/v1:Secret"
+STATEFUL_SET = "kubernetes:apps/v1:StatefulSet"
+
+RABBITMQ_PREFIX = "kubernetes:rabbitmq.com/"
+"""Begins the type of each custom resource of the RabbitMQ operators."""
+
+BROKER = "eco2:rabbitmq:Broker"
+OPERATOR = "eco2:operators:Operator"

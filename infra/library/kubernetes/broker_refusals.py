@@ -7,12 +7,13 @@ from collections.abc import Sequence
 import pulumi
 
 from ..engine.errors import hide_secrets
+from ..engine.resource_types import RABBITMQ_PREFIX
 from .api import ClusterReadError, Object
 from .live import LiveCluster
 from .ownership import Declared
 
 WATCHED_TYPES = frozenset(
-    f"kubernetes:rabbitmq.com/v1beta1:{kind}"
+    f"{RABBITMQ_PREFIX}v1beta1:{kind}"
     for kind in ("Vhost", "Exchange", "Queue", "Binding", "Policy", "User", "Permission")
 )
 """The errors of shovels and federations can quote a URI with its password."""

@@ -8,14 +8,15 @@ import pulumi
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from ..engine.program import current_program
+from ..engine.resource_types import CONFIG_MAP, SECRET
 from .live_checks import is_labelled
 from .providers import provider_of
 
 Named = tuple[str, pulumi.ResourceOptions]
 
 _MUTABLE_SETTINGS = {
-    "kubernetes:core/v1:Secret": "kubernetes:enableSecretMutable",
-    "kubernetes:core/v1:ConfigMap": "kubernetes:enableConfigMapMutable",
+    SECRET: "kubernetes:enableSecretMutable",
+    CONFIG_MAP: "kubernetes:enableConfigMapMutable",
 }
 
 

@@ -1,16 +1,13 @@
 """What the components have to know about the Kubernetes cluster that they are deployed to."""
 
 import re
-from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, fields
-from ipaddress import ip_network
-from typing import Any
 
 import pulumi
 
-from ..engine.checks import check_image, check_name, one_of
+from ..engine.checks import check_cidrs, check_image, check_name, check_ports, one_of
 from ..engine.errors import SettingsError
-from ..engine.inputs import InputList, accepts_inputs, is_plain
+from ..engine.inputs import InputList, accepts_inputs
 from .default_manifests import DEFAULT_MANIFESTS
 from .flows import ANYWHERE, KUBE_DNS, DnsServers
 
@@ -198,27 +195,8 @@ class Cluster(Storage):
         for argument in ("webhook_namespace", "keda_namespace", "prometheus_namespace"):
             if getattr(self, argument):
                 check_name(argument, getattr(self, argument))
-        if not are_all_valid(is_cidr, self.api_cidrs):
-            raise SettingsError(f"api_cidrs must be a list of ranges such as 10.0.0.0/8 (got {self.api_cidrs!r}).")
-        if not are_all_valid(is_port, self.api_ports):
-            raise SettingsError(f"api_ports must be a list of numbers from 1 to 65535 (got {self.api_ports!r}).")
+        check_cidrs("api_cidrs", self.api_cidrs)
+        check_ports("api_ports", self.api_ports)
         for argument in ("prometheus_version", "alertmanager_version"):
             if not re.fullmatch(r"(\d+\.\d+\.\d+)?", getattr(self, argument)):
                 raise SettingsError(f"{argument} must be like 3.5.0 (got {getattr(self, argument)!r}).")
-
-
-def are_all_valid(is_valid: Callable[[Any], bool], values: Any) -> bool:
-    """An empty list is invalid, because it would make a NetworkPolicy allow everything."""
-    return not is_plain(values) or (isinstance(values, Iterable) and bool(values) and all(map(is_valid, values)))
-
-
-def is_port(value: object) -> bool:
-    return value in range(1, 65536)
-
-
-def is_cidr(value: Any) -> bool:
-    try:
-        ip_network(value)
-    except (TypeError, ValueError):
-        return False
-    return True

@@ -6,6 +6,8 @@ import pulumi
 
 TIMEOUTS = pulumi.CustomTimeouts(create="10m", update="10m", delete="10m")
 """The default limit on a wait for an operator."""
+SKIP_AWAIT = {"pulumi.com/skipAwait": "true"}
+"""The annotation of an object that Pulumi does not wait for."""
 
 
 def wait_for(conditions: tuple[str, ...]) -> str:

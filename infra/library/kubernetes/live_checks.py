@@ -15,7 +15,7 @@ from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 from ..engine.errors import log_refusal
 from ..engine.program import current_program, has_engine
 from ..engine.replaced_images import refuse_replaced_images
-from ..engine.resource_types import DEPLOYMENT
+from ..engine.resource_types import DEPLOYMENT, NAMESPACE, STATEFUL_SET
 from ..engine.state import export_resources
 from ..engine.versions import warn_if_pulumi_is_old
 from .broker_refusals import WATCHED_TYPES, warn_of_refusals
@@ -36,8 +36,7 @@ from .rollout import wait_for_rollout, warn_if_unschedulable, warn_of_unready_po
 from .rollout_status import STATEFUL_KINDS
 from .shared import SHARED
 
-_NAMESPACE = "kubernetes:core/v1:Namespace"
-_WORKLOADS = (DEPLOYMENT, "kubernetes:apps/v1:StatefulSet")
+_WORKLOADS = (DEPLOYMENT, STATEFUL_SET)
 
 
 def with_live_checks(opts: pulumi.ResourceOptions | None) -> pulumi.ResourceOptions:
@@ -137,7 +136,7 @@ def _add_checks(resource: pulumi.ResourceTransformationArgs) -> pulumi.ResourceT
     if resource.opts.hooks and {hooks.owner, hooks.existing} & set(resource.opts.hooks.before_create or ()):
         return None
     props = resource.props
-    if resource.type_ == _NAMESPACE:
+    if resource.type_ == NAMESPACE:
         hooks.declared_namespaces.add(metadata.get("name", ""))
     is_shared = bool(get_annotation(metadata, SHARED))
     is_deployment = resource.type_ == DEPLOYMENT
@@ -146,7 +145,7 @@ def _add_checks(resource: pulumi.ResourceTransformationArgs) -> pulumi.ResourceT
     if names_owner:
         props = {**props, "metadata": _add_owner_annotation(given)}
     # A preview checks only the few objects that reveal a conflict. The update checks all of them.
-    in_preview = names_owner or resource.type_ == _NAMESPACE or (is_shared and is_deployment)
+    in_preview = names_owner or resource.type_ == NAMESPACE or (is_shared and is_deployment)
     before_update = None
     if is_shared:
         before_update = hooks.release

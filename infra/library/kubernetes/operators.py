@@ -12,6 +12,7 @@ from typing import Any
 
 import pulumi
 
+from ..engine.resource_types import OPERATOR
 from . import shared
 from .cluster import Images, Operators
 from .exceptions import annotated
@@ -163,7 +164,7 @@ class Operator(pulumi.ComponentResource):
     """
 
     def __init__(self, name: str, args: OperatorArgs, opts: pulumi.ResourceOptions | None = None) -> None:
-        super().__init__("eco2:operators:Operator", name, None, with_live_checks(opts))
+        super().__init__(OPERATOR, name, None, with_live_checks(opts))
         deployments = [manifest for manifest in args.objects if manifest["kind"] == "Deployment"]
         self._is_shared = any(manifest["metadata"].get("namespace") in shared.NAMESPACES for manifest in deployments)
         self._release = ", ".join(map(_image_name, deployments)) or name

@@ -5,9 +5,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import Enum
-from typing import Any
 
-Object = dict[str, Any]
+from .api import Object
 
 RESOURCES = "pods,replicasets,deployments,statefulsets,events"
 """The resources that the functions of this module expect in ``objects``."""

@@ -6,9 +6,10 @@ import pulumi
 
 from ..engine.errors import SettingsError, log_refusal
 from ..engine.program import InstalledOperators, current_program
+from ..engine.resource_types import NAMESPACE
 from .live import LiveCluster
 
-_ANY_TYPE = "kubernetes:core/v1:Namespace"
+_ANY_TYPE = NAMESPACE
 
 
 def provider_of(source: pulumi.Resource | pulumi.ResourceOptions | None) -> pulumi.ProviderResource | None:

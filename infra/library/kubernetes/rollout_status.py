@@ -3,7 +3,8 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from .pod_failures import Object, container_statuses, list_owned
+from .api import Object
+from .pod_failures import container_statuses, list_owned
 
 STATEFUL_KINDS = ("StatefulSet", "RabbitmqCluster", "Prometheus", "Alertmanager")
 """The kinds whose pods belong to a StatefulSet."""

@@ -17,6 +17,7 @@ from pulumi_kubernetes.meta.v1 import ObjectMetaPatchArgs
 from ..engine.inputs import derive
 from .changes import Change, describe_object, get_value_at_path
 from .cluster import Storage
+from .conditions import SKIP_AWAIT
 from .hooks import Inputs, create_before_update_hook
 from .resources import amount
 
@@ -87,7 +88,7 @@ def expand_claims(
             return
         resources = core.VolumeResourceRequirementsPatchArgs(requests={"storage": size})
         # The StatefulSet controller owns the size. Waiting would add nothing, because the claim is already bound.
-        annotations = {"pulumi.com/patchForce": "true", "pulumi.com/skipAwait": "true"}
+        annotations = {"pulumi.com/patchForce": "true", **SKIP_AWAIT}
         for claim in claims:
             core.PersistentVolumeClaimPatch(
                 f"{namespace}-{claim}",

@@ -6,9 +6,8 @@ from typing import cast
 
 import pulumi
 
-from ..engine.checks import at_least, check_name
-from ..engine.errors import SettingsError
-from ..engine.inputs import InputList, accepts_inputs, derive, is_plain, validated
+from ..engine.checks import at_least, check_name, check_ports
+from ..engine.inputs import InputList, accepts_inputs, derive, validated
 from ..engine.renames import choose_object_name
 from ..kubernetes import priority
 from ..kubernetes.changes import with_fixed_location
@@ -156,8 +155,8 @@ def _check_arguments(
     at_least(1)("Monitoring's retention_days", retention_days)
     for field, value in vars(resources).items():
         check_quantity(f"Monitoring's resources.{field}", value)
-    if is_plain(ports) and not all(isinstance(port, int) and 0 < port < 2**16 for port in ports):
-        raise SettingsError(f"Monitoring's metrics_ports must be numbers from 1 to 65535 (got {ports!r}).")
+    if ports:
+        check_ports("Monitoring's metrics_ports", ports)
 
 
 def _list_egress_flows(namespace: str, cluster: Cluster, metrics_ports: InputList[int]) -> tuple[Flow, ...]:

@@ -11,10 +11,9 @@ from urllib.parse import urlsplit
 
 import pulumi
 
-from ..engine.checks import check_name
+from ..engine.checks import check_cidrs, check_name, check_ports
 from ..engine.errors import SettingsError
 from ..engine.inputs import InputList, accepts_inputs, derive, reshape
-from ..kubernetes.cluster import are_all_valid, is_cidr, is_port
 from ..kubernetes.flows import INTERNET, Addresses, Namespace
 
 _HTTPS = 443
@@ -43,10 +42,9 @@ class AlertReceivers:
     def __post_init__(self) -> None:
         if not self._urls:
             raise SettingsError("AlertReceivers needs a webhook_url or a slack_url.")
-        if not are_all_valid(is_port, self.ports):
-            raise SettingsError(f"{self.display_name('ports')} must be numbers from 1 to 65535 (got {self.ports!r}).")
-        if self.cidrs and not are_all_valid(is_cidr, self.cidrs):
-            raise SettingsError(f"{self.display_name('cidrs')} must be ranges such as 10.0.0.0/8 (got {self.cidrs!r}).")
+        check_ports(self.display_name("ports"), self.ports)
+        if self.cidrs:
+            check_cidrs(self.display_name("cidrs"), self.cidrs)
         if self.namespace:
             check_name(self.display_name("namespace"), self.namespace)
 

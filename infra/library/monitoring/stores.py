@@ -52,7 +52,7 @@ def monitor_postgres(
 
 
 def instance_labels(name: str) -> dict[str, str]:
-    """Returns the labels that the operator gives the instances."""
+    """Selects the primary and the standbys, but not the pods of the operator's Jobs."""
     return {"cnpg.io/cluster": name, "cnpg.io/podRole": "instance"}
 
 

@@ -7,10 +7,9 @@ from urllib.parse import urlsplit
 
 import pulumi
 
-from ..engine.checks import at_least, check_name
+from ..engine.checks import at_least, check_cidrs, check_name
 from ..engine.errors import SettingsError, warn_once
 from ..engine.inputs import InputList, accepts_inputs, is_plain, when_known
-from ..kubernetes.cluster import are_all_valid, is_cidr
 from ..kubernetes.flows import ANYWHERE
 
 _URL = re.compile(r"s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[A-Za-z0-9._=-]+)*/?")
@@ -113,8 +112,7 @@ class Bucket:
             raise SettingsError("A bucket takes either keys or role_arn, and it has both.")
         if self.pod_identity and not self.may_use_pod_identity:
             raise SettingsError("A bucket with pod_identity takes neither keys nor role_arn. Remove them.")
-        if not are_all_valid(is_cidr, self.cidrs):
-            raise SettingsError(f"cidrs must be a list of ranges such as 10.0.0.0/8 (got {self.cidrs!r}).")
+        check_cidrs("cidrs", self.cidrs)
 
     @property
     def has_keys(self) -> bool:

@@ -16,6 +16,7 @@ from ..kubernetes import priority
 from ..kubernetes.changes import with_fixed_location
 from ..kubernetes.children import when_ready
 from ..kubernetes.cluster import Cluster
+from ..kubernetes.conditions import TIMEOUTS
 from ..kubernetes.credentials import secret
 from ..kubernetes.disruption import one_at_a_time
 from ..kubernetes.flows import Flow, Namespace, Pods
@@ -27,7 +28,7 @@ from ..kubernetes.passwords import persistent_password
 from ..kubernetes.production import warn_about_missing_backups, warn_if_unmonitored
 from ..kubernetes.providers import has_operators, install_once
 from ..kubernetes.resources import Resources
-from ..monitoring.stores import POSTGRES_METRICS_PORT, monitor_postgres
+from ..monitoring.stores import POSTGRES_METRICS_PORT, instance_labels, monitor_postgres
 from ..settings.cluster import cluster_from_config
 from ..stores.connections import Store
 from . import flows, updates
@@ -44,7 +45,6 @@ from .spec import (
     build_cluster_spec,
     build_extensions_spec,
     build_schedule_spec,
-    instance_labels,
 )
 
 _TYPE = "eco2:postgres:PostgreSQL"
@@ -52,7 +52,6 @@ _COMPONENT = "postgres"
 _RESOURCES = Resources(cpu_request="200m", cpu_limit="1", memory_request="1Gi", memory_limit="1Gi")
 _LONGEST_NAME = 50
 """The operator's own limit."""
-_TIMEOUTS = pulumi.CustomTimeouts(create="10m", update="10m", delete="10m")
 _EXTENSION_TIMEOUTS = pulumi.CustomTimeouts(create="3m", update="3m")
 _COPY_TIMEOUTS = pulumi.CustomTimeouts(create="2h", update="2h", delete="10m")
 """The timeouts for a database that is restored or imported."""
@@ -275,7 +274,7 @@ class PostgreSQL(Store):
             parent=self,
             depends_on=[catalog, *secrets, *self.declare_prerequisites(operator)],
             protect=database.cluster.protect_data or None,
-            custom_timeouts=_COPY_TIMEOUTS if database.source else _TIMEOUTS,
+            custom_timeouts=_COPY_TIMEOUTS if database.source else TIMEOUTS,
             hooks=create_before_update_hook("eco2-postgres", updates.check_cluster),
         )
         cluster_resource = self._declare_object(
@@ -286,7 +285,7 @@ class PostgreSQL(Store):
             # The operator would delete a budget that has the Cluster's own name.
             budget = f"{self.name}-instances"
             metadata = metadata_of(budget, self.namespace, self.name, _COMPONENT)
-            one_at_a_time(budget, metadata, instance_labels(database), self._child_options([catalog]), quorum=True)
+            one_at_a_time(budget, metadata, instance_labels(database.name), self._child_options([catalog]), quorum=True)
         if database.extensions:
             self._declare_extensions(cluster_resource)
         if database.backups:

@@ -12,8 +12,8 @@ from ..engine.inputs import InputMap, accepts_inputs, derive, is_plain
 from ..kubernetes.cluster import Cluster
 from ..kubernetes.placement import HOSTNAME, ZONE, off_nodes
 from ..kubernetes.resources import Resources, amount, check_quantity, requirements
+from ..monitoring.stores import instance_labels
 from .backups import Backups, Bucket, Restore, format_utc
-from .flows import instance_pods
 
 API_GROUP = "postgresql.cnpg.io"
 SUPERUSER = "postgres"
@@ -213,11 +213,6 @@ def _build_postgres_parameters(
     return {key: str(value) for key, value in {**defaults, **given}.items()}
 
 
-def instance_labels(database: Database) -> dict[str, pulumi.Input[str]]:
-    """Selects the primary and the standbys, but not the pods of the operator's Jobs."""
-    return {**dict(instance_pods(database.name, database.namespace).labels), "cnpg.io/podRole": "instance"}
-
-
 def _build_placement_spec(database: Database) -> Spec:
     avoided = off_nodes(database.cluster.node_domain)
     return {
@@ -232,7 +227,7 @@ def _build_placement_spec(database: Database) -> Spec:
                 "maxSkew": 1,
                 "topologyKey": ZONE,
                 "whenUnsatisfiable": "ScheduleAnyway",
-                "labelSelector": {"matchLabels": instance_labels(database)},
+                "labelSelector": {"matchLabels": instance_labels(database.name)},
             }
         ],
     }

@@ -12,11 +12,11 @@ import pulumi
 
 from ..engine.data_resources import holds_data
 from ..engine.errors import warn_once
+from ..engine.resource_types import RABBITMQ_PREFIX
 from ..engine.state import decode_outputs, export_resources, is_registered, qualify_stack_name, read_state
 from .subjects import GUIDE, SETTING, list_broker_subjects
 
 _BROKER_KINDS = ("Queue", "Exchange")
-_BROKER_GROUP = "kubernetes:rabbitmq.com/"
 
 
 class Declarations:
@@ -70,7 +70,7 @@ def _list_entries(protected: list[str], removed: Mapping[str, Any], records: Map
     on_broker = {
         urn: (removed[urn]["kind"], removed[urn]["spec"]["name"])
         for urn in outermost
-        if records[urn]["type"].startswith(_BROKER_GROUP) and removed[urn].get("kind") in _BROKER_KINDS
+        if records[urn]["type"].startswith(RABBITMQ_PREFIX) and removed[urn].get("kind") in _BROKER_KINDS
     }
     queues = [name for kind, name in on_broker.values() if kind == "Queue"]
     names = (

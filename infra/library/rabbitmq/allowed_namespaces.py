@@ -14,6 +14,7 @@ from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
 from ..engine.errors import SettingsError, hide_secrets, log_refusal
 from ..engine.program import ProgramProgress, current_program, has_engine
+from ..engine.resource_types import NAMESPACE
 from ..engine.state import decode_outputs, read_state
 from ..kubernetes.api import ALL_NAMESPACES, ClusterReadError, Object
 from ..kubernetes.live import LiveCluster
@@ -65,7 +66,7 @@ class ClientNamespaces:
         self._clients[namespace] = client
 
     def _record_namespace(self, args: pulumi.ResourceTransformationArgs) -> None:
-        if args.type_ == "kubernetes:core/v1:Namespace":
+        if args.type_ == NAMESPACE:
             metadata = args.props.get("metadata")
             fields = vars(metadata) if isinstance(metadata, ObjectMetaArgs) else metadata
             if isinstance(fields, Mapping) and isinstance(fields.get("name"), str):

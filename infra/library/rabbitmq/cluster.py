@@ -12,10 +12,12 @@ from eco2._routing.versions import rabbitmq_image_version
 from ..engine.checks import at_least, check_certificates
 from ..engine.errors import SettingsError
 from ..engine.inputs import InputList, accepts_inputs, derive, is_plain, merge_maps, reshape, validated, when_known
+from ..engine.resource_types import BROKER
 from ..kubernetes.changes import Change, describe_object
 from ..kubernetes.cluster import Images, Storage
 from ..kubernetes.conditions import TIMEOUTS
 from ..kubernetes.disruption import one_at_a_time
+from ..kubernetes.dns import service_host
 from ..kubernetes.hooks import Inputs, create_before_update_hook
 from ..kubernetes.labels import labels, selector
 from ..kubernetes.placement import on_nodes, one_per_node, tolerations
@@ -165,7 +167,7 @@ class Broker(pulumi.ComponentResource):
     """The value for a topology object's ``rabbitmqClusterReference``."""
 
     def __init__(self, name: str, args: BrokerArgs, opts: pulumi.ResourceOptions | None = None) -> None:
-        super().__init__("eco2:rabbitmq:Broker", name, None, opts)
+        super().__init__(BROKER, name, None, opts)
         _, image = validated(_check_images, "", args.images.rabbitmq)
         RabbitmqObject(
             name,
@@ -190,7 +192,7 @@ class Broker(pulumi.ComponentResource):
         if args.settings.replicas > 1:
             budget = ObjectMetaArgs(name=name, namespace=args.namespace, labels=labels(name, COMPONENT))
             one_at_a_time(name, budget, selector(name, COMPONENT), pulumi.ResourceOptions(parent=self))
-        self.host = derive("{}.{}.svc".format, name, args.namespace)
+        self.host = service_host(name, args.namespace)
         self.reference = {"name": name, "namespace": args.namespace}
         self.register_outputs({"host": self.host})
 

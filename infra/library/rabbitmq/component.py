@@ -17,6 +17,7 @@ from ..kubernetes import priority
 from ..kubernetes.changes import with_fixed_location
 from ..kubernetes.children import name_child, name_shared, when_ready
 from ..kubernetes.cluster import Cluster
+from ..kubernetes.dns import service_host
 from ..kubernetes.flows import EVERY_NAMESPACE, Flow, Namespace, Pods
 from ..kubernetes.labels import metadata_of
 from ..kubernetes.names import to_label_value, unique_name
@@ -266,7 +267,7 @@ class RabbitMQ(pulumi.ComponentResource):
         self.namespace = namespace
         self.cluster = cluster
         warn_if_unmonitored(cluster)
-        self.host = derive("{}.{}.svc".format, name, namespace)
+        self.host = service_host(name, namespace)
         self.port = derive(lambda pem: AMQPS_PORT if pem else AMQP_PORT, tls_ca)
         self.ca_certificate = derive(without_mark, tls_ca or "")
         self.management_url = derive("http://{}:{}/".format, self.host, MANAGEMENT_PORT)

@@ -4,13 +4,13 @@ import json
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
+from ..engine.resource_types import RABBITMQ_PREFIX
+
 EXISTING_EXCHANGES = "eco2.dev/existing-exchanges"
 """Annotation with the exchanges that an object uses, and that are declared elsewhere."""
 ACCEPTED_FINDINGS = "eco2.dev/accepted-findings"
 """Annotation with a component's ``accept`` argument, for the policy pack."""
-TYPES = frozenset(
-    f"kubernetes:rabbitmq.com/v1beta1:{kind}" for kind in ("Vhost", "Exchange", "Queue", "Binding", "Policy")
-)
+TYPES = frozenset(f"{RABBITMQ_PREFIX}v1beta1:{kind}" for kind in ("Vhost", "Exchange", "Queue", "Binding", "Policy"))
 
 
 class Identity(NamedTuple):

@@ -15,10 +15,10 @@ from eco2._routing.objects import Policy, compile_pattern
 from eco2._routing.placeholders import has_placeholder
 from eco2._routing.vhost import VhostModel
 
+from ..engine.resource_types import RABBITMQ_PREFIX
 from . import definitions as own
 from .objects import RabbitmqObject
 
-_OPERATOR = "kubernetes:rabbitmq.com/"
 _PROVIDER = "rabbitmq:"
 _NAME_FIELDS = {"Exchange": ("name",), "Queue": ("name",), "Binding": ("source", "destination")}
 _POLICIES = ("Policy", "OperatorPolicy")
@@ -63,12 +63,12 @@ def describe_object(location: Location, item: own.Exchange | own.Queue | own.Bin
 
 def describe_resource(resource: pulumi.ResourceTransformationArgs) -> Neighbour | None:
     """Reads a resource of the topology operator or of pulumi-rabbitmq. Returns None if it cannot affect a route."""
-    if not resource.type_.startswith((_OPERATOR, _PROVIDER)):
+    if not resource.type_.startswith((RABBITMQ_PREFIX, _PROVIDER)):
         return None
     kind = resource.type_.rpartition(":")[2]
     if isinstance(resource.resource, RabbitmqObject) and kind != "Permission":
         return None
-    spec = _get_field(resource.props, "spec") if resource.type_.startswith(_OPERATOR) else resource.props
+    spec = _get_field(resource.props, "spec") if resource.type_.startswith(RABBITMQ_PREFIX) else resource.props
     reference = _get_field(spec, "rabbitmqClusterReference")
     vhost = _get_field(spec, "vhost")
     location = Location(_UNKNOWN, _get_field(reference, "name"), "/" if vhost is None else vhost)

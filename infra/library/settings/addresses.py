@@ -3,10 +3,10 @@
 import re
 from ipaddress import ip_network
 
+from ..engine.checks import LAST_PORT
 from ..engine.errors import SettingsError
 from ..kubernetes.flows import ANYWHERE, KUBE_DNS, Addresses, DnsServers, Pods
 
-LAST_PORT = 65535
 LABELLED = re.compile(r"(?P<namespace>[^/=\s]+)/(?P<key>[^=\s]+)=(?P<value>[^=\s]+)")
 
 

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 import pulumi
 
-from ..engine.checks import PASSWORD, as_tuple, check_name
+from ..engine.checks import as_tuple, check_name, check_password
 from ..engine.errors import SettingsError
 from ..engine.inputs import accepts_inputs, derive, validated, when_known
 from ..engine.renames import choose_object_name
@@ -12,6 +12,7 @@ from ..kubernetes import priority
 from ..kubernetes.changes import with_fixed_location
 from ..kubernetes.children import when_ready
 from ..kubernetes.cluster import Cluster
+from ..kubernetes.dns import service_host
 from ..kubernetes.flows import Flow, Namespace
 from ..kubernetes.labels import metadata_of
 from ..kubernetes.namespaces import Namespaces, NamespacesArgs
@@ -91,7 +92,7 @@ class Redis(Store):
         name = choose_object_name(_TYPE, name, opts)
         _, self.namespace, clients = validated(_check_names, name, namespace or name, clients)
         memory, storage = validated(_check_sizes, memory, storage)
-        self.host = derive("{}.{}.svc".format, name, self.namespace)
+        self.host = service_host(name, self.namespace)
         self.port = redis.PORT
         if isinstance(password, str):
             _validate_password(password)
@@ -197,7 +198,6 @@ def _build_redis_settings(
     )
 
 
-def _validate_password(password: object) -> str:
-    if not isinstance(password, str) or PASSWORD.fullmatch(password) is None:
-        raise SettingsError("password must be 16 or more of the characters A-Z a-z 0-9 . _ ~ + / = -.")
+def _validate_password(password: str) -> str:
+    check_password("password", password)
     return password

@@ -8,6 +8,7 @@ from pulumi_kubernetes.core import v1 as core
 
 from ..engine.inputs import derive
 from ..kubernetes.credentials import plain_env, secret_env
+from ..kubernetes.dns import service_host
 from ..kubernetes.probes import by_script
 from ..kubernetes.resources import Resources, amount, requirements
 from ..kubernetes.security import container_context
@@ -62,7 +63,7 @@ class Redis(pulumi.ComponentResource):
         self.tls = args.external_host is not None
         if args.external_host is None:
             self.declare_servers(name, args)
-        self.host = args.external_host or derive("{}.{}.svc".format, name, args.namespace)
+        self.host = args.external_host or service_host(name, args.namespace)
         self.register_outputs({"host": self.host})
 
     def declare_servers(self, name: str, args: RedisArgs) -> None:

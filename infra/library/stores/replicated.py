@@ -13,6 +13,7 @@ from pulumi_kubernetes.core import v1 as core
 from pulumi_kubernetes.networking.v1 import NetworkPolicy
 
 from ..engine.inputs import derive
+from ..kubernetes.conditions import SKIP_AWAIT
 from ..kubernetes.credentials import plain_env, secret
 from ..kubernetes.disruption import one_at_a_time
 from ..kubernetes.flows import Flow, Peer, Pods, pods_of
@@ -174,9 +175,7 @@ class _SentinelGroup:
         spec = service_spec(self.name, kind)
         spec.selector = selector(self.name, kind.component) | {"statefulset.kubernetes.io/pod-name": pod}
         spec.publish_not_ready_addresses = True
-        metadata = metadata_of(
-            pod_name, self.args.namespace, self.name, kind.component, {"pulumi.com/skipAwait": "true"}
-        )
+        metadata = metadata_of(pod_name, self.args.namespace, self.name, kind.component, SKIP_AWAIT)
         return core.Service(pod_name, metadata=metadata, spec=spec, opts=self._child_options())
 
     def declare_stateful_set(

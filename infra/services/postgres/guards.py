@@ -9,6 +9,7 @@ from typing import Any
 import pulumi
 
 from ...config.settings import Settings
+from ...library.engine import resource_types
 from ...library.engine.errors import SettingsError
 from ...library.kubernetes.hooks import Inputs, create_before_update_hook
 from .. import namespaces
@@ -45,7 +46,7 @@ def make_namespace_check_transformation(config: Settings) -> pulumi.ResourceTran
     form = config.move.direction or (REPLICATED if config.availability.high else SINGLE)
 
     def add_namespace_check(args: pulumi.ResourceTransformationArgs) -> pulumi.ResourceTransformationResult | None:
-        if args.type_ != "kubernetes:core/v1:Namespace":
+        if args.type_ != resource_types.NAMESPACE:
             return None
         metadata: Any = args.props["metadata"]
         if not ownership.get(metadata.name):

@@ -142,8 +142,8 @@ def test_alertmanager_egress_allows_only_receivers(receivers: dict[str, Any], al
     ("receivers", "says"),
     [
         ({}, "needs a webhook_url or a slack_url"),
-        ({"webhook_url": WEBHOOK, "ports": ()}, "ports must be numbers"),
-        ({"webhook_url": WEBHOOK, "cidrs": "10.0.0.0/8"}, "cidrs must be ranges"),
+        ({"webhook_url": WEBHOOK, "ports": ()}, "ports must be a list of numbers"),
+        ({"webhook_url": WEBHOOK, "cidrs": "10.0.0.0/8"}, "cidrs must be a list of ranges"),
         ({"webhook_url": WEBHOOK, "namespace": "Ops"}, "namespace must be"),
         ({"webhook_url": TOKEN}, "webhook_url must be a URL"),
         ({"slack_url": f"{SLACK}\n"}, "slack_url must be a URL"),

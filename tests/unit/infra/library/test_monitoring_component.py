@@ -65,7 +65,7 @@ def test_prometheus_has_metrics_egress_and_no_ingress() -> None:
         ({"name": "Metrics"}, "name of Monitoring must be"),
         ({"storage": "10GB"}, "storage: '10GB' is not a Kubernetes quantity"),
         ({"retention_days": 0}, "retention_days must be 1 or more"),
-        ({"metrics_ports": [70000]}, "metrics_ports must be numbers"),
+        ({"metrics_ports": [70000]}, "metrics_ports must be a list of numbers"),
         ({"resources": Resources(cpu_request="a", cpu_limit="1", memory_request="1Gi", memory_limit="1Gi")}, "cpu_req"),
     ],
 )
