@@ -41,7 +41,7 @@ EXEMPT = (
 )
 
 
-def annotations(kind: str, name: str, namespace: object = "") -> dict[str, str]:
+def annotations(kind: str, name: str, namespace: object) -> dict[str, str]:
     """Returns the annotations that exempt an object from checks. Most objects have none."""
     exemptions = [row for row in EXEMPT if (row.kind, row.name, row.namespace) == (kind, name, namespace)]
     kube_score = [row.check for row in exemptions if not row.check.startswith("CKV")]

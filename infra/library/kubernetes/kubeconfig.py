@@ -19,9 +19,7 @@ def list_ambient_files() -> list[Path]:
 
 
 @contextmanager
-def kubectl_options(
-    kubeconfig: str, context: str, folder: Path | None = None, cluster: str = ""
-) -> Iterator[list[str]]:
+def kubectl_options(kubeconfig: str, context: str, folder: Path | None, cluster: str) -> Iterator[list[str]]:
     """Yields kubectl's arguments, which are valid until the block exits. A relative path starts at ``folder``."""
     options = [f"--{name}={value}" for name, value in (("context", context), ("cluster", cluster)) if value]
     if not kubeconfig:

@@ -8,6 +8,7 @@ from collections.abc import Collection
 _OBJECT_NAME = re.compile(r"(?=.{1,253}$)[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
 _READABLE_LENGTH = 52
 """With the digest, a name is short enough for a label."""
+_MAX_LISTED = 5
 
 
 def is_object_name(name: str) -> bool:
@@ -25,7 +26,7 @@ def unique_name(*parts: str) -> str:
     return f"{to_label_value('-'.join(parts))}-{digest}"
 
 
-def list_some(names: Collection[str], limit: int = 5) -> str:
+def list_some(names: Collection[str]) -> str:
     """Quotes the first names for a message, and counts the others."""
-    shown = ", ".join(map(repr, sorted(names)[:limit]))
-    return f"{shown} and {len(names) - limit} more" if len(names) > limit else shown
+    shown = ", ".join(map(repr, sorted(names)[:_MAX_LISTED]))
+    return f"{shown} and {len(names) - _MAX_LISTED} more" if len(names) > _MAX_LISTED else shown

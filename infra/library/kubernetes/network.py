@@ -115,7 +115,7 @@ def closed() -> NetworkPolicySpecArgs:
     return NetworkPolicySpecArgs(pod_selector=LabelSelectorArgs(), policy_types=["Ingress", "Egress"])
 
 
-def may_ask_dns(servers: DnsServers = KUBE_DNS) -> NetworkPolicySpecArgs:
+def may_ask_dns(servers: DnsServers) -> NetworkPolicySpecArgs:
     rule = NetworkPolicyEgressRuleArgs(
         to=[peer for server in servers.peers for peer in peers(server)],
         ports=[

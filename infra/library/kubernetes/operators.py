@@ -225,7 +225,7 @@ def _copy_manifest(part: Any) -> Any:
     return list(map(_copy_manifest, part)) if isinstance(part, list) else part
 
 
-def serves_webhooks(manifest: KubernetesObject, port: int = WEBHOOK_PORT) -> bool:
+def serves_webhooks(manifest: KubernetesObject, port: int) -> bool:
     if manifest["kind"] == "Service":
         return any(
             service_port.get("targetPort") in (port, WEBHOOK_PORT_NAME) for service_port in manifest["spec"]["ports"]

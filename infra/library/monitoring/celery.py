@@ -44,7 +44,7 @@ def watch_app(
     redis: Pods | None,
     backlog: pulumi.Input[int],
     opts: pulumi.ResourceOptions,
-    flower: Mapping[str, str] | None = None,
+    flower: Mapping[str, str] | None,
 ) -> None:
     """Monitors an app. Declares nothing in a cluster without Prometheus.
 

@@ -9,9 +9,8 @@ from ..kubernetes.cluster import Images
 from ..kubernetes.manifests import KubernetesObject, Manifest
 from ..kubernetes.operators import OperatorArgs
 from .prometheus import PrometheusSettings
-from .targets import OPERATOR, PROMETHEUS_OPERATOR_PORT
+from .targets import PROMETHEUS_OPERATOR_PORT
 
-NAME = OPERATOR
 """The name of the Deployment in the manifest."""
 
 DEFINITIONS = frozenset(
@@ -30,7 +29,7 @@ KUBELET_FLAG = "--kubelet-"
 
 
 def operator_args(
-    monitoring: PrometheusSettings, images: Images, namespace: str, *, alertmanager: bool = False
+    monitoring: PrometheusSettings, images: Images, namespace: str, *, alertmanager: bool
 ) -> OperatorArgs:
     manifest = Manifest("prometheusOperatorManifest", monitoring.manifest, monitoring.sha256)
     objects = [

@@ -42,7 +42,6 @@ PLUGINS = (*NEEDED_PLUGINS, "rabbitmq_shovel")
 """The shovel plugin lets an administrator move messages to another broker."""
 
 _KHEPRI_SETTING = "{forced_feature_flags_on_init, [khepri_db]}"
-KHEPRI = f"[{{rabbit, [{_KHEPRI_SETTING}]}}]."
 """Makes Khepri the metadata store of a new cluster. It is supported from RabbitMQ 4.0 and the default from 4.2.
 
 Mnesia stays partitioned if a network partition ends before the minority has paused itself
@@ -270,7 +269,7 @@ def metrics_in_plain() -> dict[str, Any]:
     return {"ports": [port]}
 
 
-def broker_config(settings: BrokerSettings, additional_config: pulumi.Input[str | None] = "") -> pulumi.Input[str]:
+def broker_config(settings: BrokerSettings, additional_config: pulumi.Input[str | None]) -> pulumi.Input[str]:
     """Returns the rabbitmq.conf lines that override or pin the operator's defaults, followed by the user's lines."""
     reconciliation = "quorum_queue.continuous_membership_reconciliation"
     lines = {

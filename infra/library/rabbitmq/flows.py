@@ -8,7 +8,7 @@ from ..kubernetes.cluster import Cluster
 from ..kubernetes.flows import EVERY_NAMESPACE, Addresses, Flow, Namespace, Peer, Pods
 from ..kubernetes.shared import RABBITMQ_NAMESPACE
 from .cluster import COMPONENT, MANAGEMENT_PORT
-from .operators import DEFAULT_RELEASES, OperatorReleases
+from .operators import OperatorReleases
 
 OPERATORS_NAMESPACE = RABBITMQ_NAMESPACE
 """The operators' manifests put their objects there."""
@@ -48,7 +48,7 @@ def of_brokers(cluster: Cluster, brokers: Pods, topology_operator: Peer) -> Iter
     yield Flow(brokers, Addresses(cluster.api_cidrs), cluster.api_ports)
 
 
-def of_operators(cluster: Cluster, releases: OperatorReleases = DEFAULT_RELEASES) -> Iterator[Flow]:
+def of_operators(cluster: Cluster, releases: OperatorReleases) -> Iterator[Flow]:
     """Yields the operators' flows. With webhooks, the API server also connects to the operators."""
     api = Addresses(cluster.api_cidrs)
     for operator, release in ((CLUSTER_OPERATOR, releases.cluster), (TOPOLOGY_OPERATOR, releases.topology)):

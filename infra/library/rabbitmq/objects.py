@@ -29,7 +29,7 @@ class RabbitmqObject(CustomResource):
         spec: pulumi.Input[Mapping[str, Any]],
         opts: pulumi.ResourceOptions,
         conditions: tuple[str, ...] = ("Ready",),
-        annotations: InputMap[str] | None = None,
+        annotations: InputMap[str] | None,
     ) -> None:
         super().__init__(
             resource_name,

@@ -131,7 +131,7 @@ def _list_limited_queues(queue: Queue, version: Version | None) -> Iterator[Queu
         yield Queue(name=retry_queue(queue.name))
 
 
-def expand_queues(given: Definitions, version: Version | None = None) -> Definitions:
+def expand_queues(given: Definitions, version: Version | None) -> Definitions:
     """``version`` is that of the broker, if it is known."""
     parts = [part for queue in given.queues for part in _expand_queue(queue, version)]
     return Definitions(

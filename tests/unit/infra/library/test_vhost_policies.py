@@ -84,7 +84,7 @@ def test_generated_exchanges_ignore_the_routing_key(stack: Recording) -> None:
 
 @pytest.mark.parametrize("options", [{}, {"defaults": False, "retry_after": "1s"}])
 def test_queue_gets_an_exchange_for_its_replays_or_retries(options) -> None:
-    expanded = expand_queues(Definitions(vhost="shop", queues=[Queue(name="a", **options)]))
+    expanded = expand_queues(Definitions(vhost="shop", queues=[Queue(name="a", **options)]), None)
     assert Binding(exchange="to.a", queue="a") in expanded.bindings
 
 
@@ -140,7 +140,7 @@ def test_backlog_alert_uses_the_given_threshold(stack: Recording) -> None:
 
 def test_alerts_skip_queues_that_are_meant_to_be_full_or_slow() -> None:
     given = Definitions(vhost="shop", queues=QUEUES)
-    watched = select_watched_queues(given, expand_queues(given))
+    watched = select_watched_queues(given, expand_queues(given, None))
     assert (watched.work, watched.prompt) == (["jobs", "old", "last"], ["jobs", "last"])
     assert watched.dead_letters == ["dlq.jobs", "dlq.old"]
     assert {(item.queue, item.limit, item.is_in_bytes) for item in watched.capacities} == {
