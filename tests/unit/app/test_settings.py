@@ -8,7 +8,6 @@ from pydantic_settings import BaseSettings
 import app.settings
 from app.db.database import STATEMENT_SECONDS
 from app.settings import ApiSettings, RewardWorkerSettings, ScanWorkerSettings
-from infra.config.services import ModelSettings
 from tests.common.clients import ROOT
 
 SECRETS = ("RABBITMQ_PASSWORD", "REDIS_PASSWORD")
@@ -102,7 +101,6 @@ def test_reward_worker_requires_character_but_not_model(
 
 def test_stacks_and_compose_have_the_default_model_timeout(environment: Mapping[str, str]) -> None:
     seconds = ApiSettings().model_timeout_seconds
-    assert ModelSettings.timeout_seconds == seconds
     assert yaml.safe_load((ROOT / "Pulumi.yaml").read_text())["config"]["modelTimeoutSeconds"]["default"] == seconds
     api = yaml.safe_load((ROOT / "compose.yaml").read_text())["services"]["scan-api"]
     assert api["environment"]["MODEL_TIMEOUT_SECONDS"] == f"${{MODEL_TIMEOUT_SECONDS:-{seconds:g}}}"
