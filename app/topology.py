@@ -19,7 +19,6 @@ from .topology_model.routing import DEFAULT_EXCHANGE, Binding, Exchange, Exchang
 from .topology_model.services import NOTHING, Server, Service, anonymous_queue, any_of, check_workers, python_module
 from .topology_model.tasks import RetryDelay, Task
 from .topology_model.template import QueueTemplate, archive_queue, dead_letter_queue
-from .topology_model.work_queues import WORK, work_queues
 
 VHOST = "eco2"
 
