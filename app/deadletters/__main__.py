@@ -20,7 +20,14 @@ from app.deadletters.actions import ACTIONS, Action, Page, Search, queues_to_sea
 from app.deadletters.broker import BrokerUnavailable, Browse, NoSuchQueue, NotAllowed, connect_to_broker
 from app.deadletters.message import DeadLetter
 from app.deadletters.printing import format_json
-from app.deadletters.selection import REASONS, Selection, SelectionError, choose_for_listing, describe_dry_run
+from app.deadletters.selection import (
+    REASONS,
+    Selection,
+    SelectionError,
+    choose_for_listing,
+    describe_dry_run,
+    parse_age,
+)
 from app.settings import Settings
 from app.state.connection import connect_redis
 from app.state.record import Reason
@@ -58,13 +65,6 @@ class _Parser(argparse.ArgumentParser):
         self.exit(ExitCode.USAGE, f"{self.prog}: {message}\n")
 
 
-def _parse_age(text: str) -> timedelta:
-    units = {"s": "seconds", "m": "minutes", "h": "hours", "d": "days"}
-    if not re.fullmatch("[0-9]{1,6}[smhd]", text):
-        raise argparse.ArgumentTypeError(f"{text!r} is not an age: use a value such as 90s, 15m, 6h or 2d")
-    return timedelta(**{units[text[-1]]: int(text[:-1])})
-
-
 def _parse_count(text: str) -> int:
     if not re.fullmatch("0*[1-9][0-9]*", text):
         raise argparse.ArgumentTypeError(f"{text!r} is not a positive integer")
@@ -79,8 +79,8 @@ def _build_parser() -> argparse.ArgumentParser:
     )
     filters.add_argument("--reason", help=f"only messages with this reason: {', '.join(REASONS)}")
     filters.add_argument("--error", metavar="CODE", help="only scans with this error.code")
-    filters.add_argument("--older-than", metavar="AGE", type=_parse_age, help="minimum age, such as 90s, 15m, 6h or 2d")
-    filters.add_argument("--newer-than", metavar="AGE", type=_parse_age, help="maximum age")
+    filters.add_argument("--older-than", metavar="AGE", type=parse_age, help="minimum age, such as 90s, 15m, 6h or 2d")
+    filters.add_argument("--newer-than", metavar="AGE", type=parse_age, help="maximum age")
     archived = _Parser(add_help=False)
     archived.add_argument("--archived", action="store_true", help="use the archives instead of the dead-letter queues")
 

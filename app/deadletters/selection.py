@@ -12,16 +12,18 @@ import hashlib
 import heapq
 import math
 import re
+from argparse import ArgumentTypeError
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import datetime, timedelta
 from itertools import chain, islice
 from typing import Any, NamedTuple, TypeVar
 
 REASONS = ("rejected", "expired", "delivery_limit", "maxlen", "unrouted")
 _DELIVERY_COUNTS = ("x-delivery-count", "x-acquired-count")
 """The headers that change whenever a message is read."""
+_AGE_UNITS = {"s": "seconds", "m": "minutes", "h": "hours", "d": "days"}
 
 _Item = TypeVar("_Item")
 
@@ -128,3 +130,10 @@ class Chosen:
     def list_gaps(self) -> list[str]:
         gap = f"{self.missing} of the selected dead letters have expired, or gone to another client."
         return [gap] if self.missing else []
+
+
+def parse_age(text: str) -> timedelta:
+    """Converts the value of ``--older-than`` or ``--newer-than``. Raises ``ArgumentTypeError``."""
+    if not re.fullmatch("[0-9]{1,6}[smhd]", text):
+        raise ArgumentTypeError(f"must be an age such as 90s, 15m, 6h or 2d (got {text!r})")
+    return timedelta(**{_AGE_UNITS[text[-1]]: int(text[:-1])})

@@ -4,13 +4,13 @@ import re
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 
+from .durations import format_duration
 from .objects import Binding, Exchange, Queue
 from .vhost import VhostModel
 
 _ROUTE = "-->"
 _DETOUR = "-.->"
 _MISSING = "not declared"
-_UNITS = {"d": 86_400_000, "h": 3_600_000, "min": 60_000, "s": 1000}
 
 
 def draw_vhost(vhost: VhostModel, retries: Mapping[str, Sequence[str]]) -> str:
@@ -111,14 +111,7 @@ class _Chart:
     def _describe_queue(self, queue: Queue) -> str:
         kind = self._vhost.get_type(queue)
         ttl = self._vhost.settings[queue].get("message-ttl")
-        return kind if ttl is None else f"{kind}, TTL {_format_duration(ttl)}"
-
-
-def _format_duration(milliseconds: int) -> str:
-    for unit, size in _UNITS.items():
-        if milliseconds and milliseconds % size == 0:
-            return f"{milliseconds // size} {unit}"
-    return f"{milliseconds} ms"
+        return kind if ttl is None else f"{kind}, TTL {format_duration(ttl)}"
 
 
 def _quote(*lines: str) -> str:

@@ -1,7 +1,8 @@
 """The options that each source of dead letters supports."""
 
-from argparse import Namespace
+from argparse import ArgumentTypeError, Namespace
 from collections.abc import Collection
+from datetime import timedelta
 from typing import Any
 
 from app.deadletters import selection as selecting
@@ -39,6 +40,14 @@ def parse_selection(arguments: Namespace) -> selecting.Selection | None:
         return None if arguments.selection is None else selecting.Selection.parse(arguments.selection)
     except ValueError as error:
         raise CliError(str(error)) from None
+
+
+def parse_max_age(arguments: Namespace) -> timedelta | None:
+    """Raises ``CliError``."""
+    try:
+        return None if arguments.newer_than is None else selecting.parse_age(arguments.newer_than)
+    except ArgumentTypeError as error:
+        raise CliError(f"--newer-than {error}.") from None
 
 
 def select_options(arguments: Namespace, supported: Collection[str], subject: str) -> dict[str, Any]:

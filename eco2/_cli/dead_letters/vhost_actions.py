@@ -1,6 +1,5 @@
 """Lists, shows, retries and discards the dead letters of a ``Vhost``'s queues."""
 
-import re
 from argparse import Namespace
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -14,7 +13,13 @@ from eco2._base.errors import CliError
 from eco2._cli.broker_pod import BrokerPod, find_ready_pod, list_settings
 from eco2._cli.dead_letters.capacity import COLUMNS, Capacity, find_capacity
 from eco2._cli.dead_letters.letter import HEADING, Letter
-from eco2._cli.dead_letters.options import CHANGING_ACTIONS, VHOST_OPTIONS, parse_selection, select_options
+from eco2._cli.dead_letters.options import (
+    CHANGING_ACTIONS,
+    VHOST_OPTIONS,
+    parse_max_age,
+    parse_selection,
+    select_options,
+)
 from eco2._cli.dead_letters.session import Session
 from eco2._cli.dead_letters.vhosts import DeployedVhost
 from eco2._engine.kubectl import ClusterClient, Object
@@ -24,7 +29,6 @@ from infra.library.rabbitmq.queue_defaults import inbound_exchange
 _DEFAULT_LIMITS = {"list": 100, "show": 1}
 _BATCH = 50
 """How many retries wait for their confirms together. An interruption can duplicate those."""
-_AGE_UNITS = {"s": "seconds", "m": "minutes", "h": "hours", "d": "days"}
 _TOTALS = {"retry": ("Would send again", "Sent again"), "discard": ("Would discard", "Discarded")}
 _INCOMPLETE = 2
 
@@ -36,7 +40,7 @@ def run_in_vhost(cluster: ClusterClient, vhost: DeployedVhost, arguments: Namesp
     select_options(arguments, VHOST_OPTIONS, f"The vhost {vhost.name}")
     if arguments.limit is not None and arguments.limit < 1:
         raise CliError(f"--limit must be at least 1 (got {arguments.limit}).")
-    max_age = None if arguments.newer_than is None else _parse_age(arguments.newer_than)
+    max_age = parse_max_age(arguments)
     server = find_ready_pod(cluster, vhost.broker)
     listing = server.list_queues(vhost.name, *COLUMNS)
     owners, failed_in = _select_queues(vhost, listing, arguments.queue)
@@ -62,12 +66,6 @@ def run_in_vhost(cluster: ClusterClient, vhost: DeployedVhost, arguments: Namesp
     planned, finished = _TOTALS[arguments.action]
     say(f"{finished}: {done}." if arguments.yes else f"{planned}: {done}. Add --yes to do it.")
     return _INCOMPLETE if left or (session.reader.gaps and not arguments.selection) else 0
-
-
-def _parse_age(text: str) -> timedelta:
-    if not re.fullmatch("[0-9]{1,6}[smhd]", text):
-        raise CliError(f"--newer-than must be an age such as 90s, 15m, 6h or 2d (got {text!r}).")
-    return timedelta(**{_AGE_UNITS[text[-1]]: int(text[:-1])})
 
 
 def _select_queues(

@@ -2,7 +2,8 @@
 
 import re
 
-_TIME = {"d": 86_400_000, "h": 3_600_000, "min": 60_000, "s": 1000, "ms": 1}
+from eco2._routing.durations import format_duration
+
 _SIZE = {"GiB": 2**30, "MiB": 2**20, "KiB": 2**10}
 _BROKER_DURATIONS = "message-ttl|expires|consumer-timeout|delayed-retry-m(in|ax)"
 _MILLISECONDS = re.compile(
@@ -21,18 +22,9 @@ def convert(path: str, value: object) -> str:
     # An environment variable has the path env[NAME].value.
     name = path.removesuffix("].value")
     if _MILLISECONDS.search(name):
-        return _format_duration(number)
+        return format_duration(number)
     if _SECONDS.search(name) and number >= 60:
-        return _format_duration(number * 1000)
+        return format_duration(number * 1000)
     if _BYTES.search(name):
         return next((f"{round(number / size, 1):g} {unit}" for unit, size in _SIZE.items() if number >= size), "")
     return ""
-
-
-def _format_duration(milliseconds: int) -> str:
-    parts = []
-    for unit, size in _TIME.items():
-        count, milliseconds = divmod(milliseconds, size)
-        if count:
-            parts.append(f"{count} {unit}")
-    return " ".join(parts)
