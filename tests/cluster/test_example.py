@@ -23,10 +23,6 @@ pytestmark = pytest.mark.long
 
 INSPECT = "kubectl -n shop exec deployment/shop-worker-default -- celery inspect ping"
 LAUNCHED = "kubectl -n shop exec deploy/shop-worker-default -- python /etc/eco2-celery inspect ping"
-DEAD_LETTERS = "kubectl -n shop exec deploy/shop-worker-default -- python /etc/eco2-celery dead-letters celery"
-SEND_AGAIN = (
-    "kubectl -n shop exec deploy/shop-worker-default -- python /etc/eco2-celery dead-letters celery --send-to celery"
-)
 REPORTS, REPORT_SECONDS = 4, 15
 """Twice the single worker's concurrency, and long enough that the tasks are running when a fault occurs."""
 DELAYED = 5
@@ -195,13 +191,13 @@ def test_no_task_is_lost_when_the_broker_restarts(shop: Shop, how: str) -> None:
 
 def test_up_rebuilds_changed_source_without_losing_tasks(shop: Shop) -> None:
     early = shop.value("{'id': app.send_task('app.tasks.twice', [4]).id}")["id"]
-    wait_for("the dead letter", lambda: early in shop.shell("bash", "-c", DEAD_LETTERS).stdout)
+    wait_for("the dead letter", lambda: early in shop.run_shell("eco2 dead-letters list"))
     shop.edit("app/tasks.py", lambda text: f"{text}\n\n@app.task\ndef twice(x):\n    return 2 * x\n")
     with assert_no_task_lost(shop):
         shop.up()
-    shop.shell("bash", "-c", SEND_AGAIN)
+    shop.run_shell("eco2 dead-letters retry --queue celery --yes")
     wait_for("its result", lambda: shop.value(f"{{'is': str(app.AsyncResult('{early}').result)}}") == {"is": "8"})
-    assert early not in shop.shell("bash", "-c", DEAD_LETTERS).stdout
+    assert early not in shop.run_shell("eco2 dead-letters list")
 
 
 @pytest.fixture(scope="module")

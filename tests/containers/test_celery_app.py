@@ -136,22 +136,30 @@ def test_liveness_fails_when_pool_hangs(shop: Shop) -> None:
         assert shop.result(task) == "reports@here"
 
 
+def list_letters(shop: Shop, queue: str) -> list[tuple[str, str, str]]:
+    """Returns the ID, task and reason of each dead letter."""
+    rows = map(str.split, shop.launcher("letters", "list", f"--queue={queue}").splitlines()[1:])
+    return [(task_id, task, reason) for _, task_id, reason, _, task in rows]
+
+
 def test_dead_letters_can_be_listed_and_retried(shop: Shop) -> None:
     with shop.running(DEFAULT):
         killer = shop.publish("answer = deadly.delay('mended').id")
         astray = shop.publish("answer = add.apply_async((2, 3), routing_key='nowhere').id")
         wait_for("it is a dead letter", lambda: shop.broker.messages(dead_letter_queue("celery")), 180)
-        assert shop.launcher("dead-letters", "celery") == f"{killer} shop.deadly delivery_limit\n"
-        assert shop.launcher("dead-letters", "unrouted") == f"{astray} shop.add unrouted\n"
+        assert list_letters(shop, "celery") == [(killer, "shop.deadly", "delivery_limit")]
+        assert list_letters(shop, "unrouted") == [(astray, "shop.add", "unrouted")]
         with pytest.raises(RuntimeError, match="The app has no queue nowhere"):
-            shop.launcher("dead-letters", "celery", "--send-to", "nowhere")
-        with pytest.raises(RuntimeError, match="cannot be read"):
-            shop.launcher("dead-letters", "typo")
+            shop.launcher("letters", "retry", "--queue=celery", "--to=nowhere", "--yes")
+        with pytest.raises(RuntimeError, match="The app has no queue typo"):
+            list_letters(shop, "typo")
 
         shop.redis.set("mended", 1)
         for queue in ("celery", "unrouted"):
-            shop.launcher("dead-letters", queue, "--send-to", "celery")
-            assert shop.launcher("dead-letters", queue) == ""
+            shop.launcher("letters", "retry", f"--queue={queue}", "--to=celery", "--yes")
+            # The launcher fails without a message if no dead letter matches.
+            with pytest.raises(RuntimeError, match=r"^$"):
+                list_letters(shop, queue)
         assert [shop.result(killer), shop.result(astray)] == ["mended", 5]
 
 
@@ -161,9 +169,9 @@ def test_unknown_and_expired_tasks_are_dead_lettered_but_failed_are_not(shop: Sh
         assert shop.publish("failing = add.delay(1, 'a'); failing.get(30, propagate=False); answer = failing.failed()")
         unknown = shop.publish("answer = app.send_task('nobody.knows').id")
         wait_for("both are dead letters", lambda: len(shop.broker.messages(dead_letter_queue("celery"))) >= 2)
-    listed = shop.launcher("dead-letters", "celery").splitlines()
+    listed = list_letters(shop, "celery")
     shop.broker.purge(dead_letter_queue("celery"))
-    assert sorted(listed) == sorted([f"{expired} shop.add expired", f"{unknown} nobody.knows rejected"])
+    assert sorted(listed) == sorted([(expired, "shop.add", "expired"), (unknown, "nobody.knows", "rejected")])
 
 
 def test_liveness_fails_when_beat_hangs(shop: Shop, tmp_path: Path) -> None:

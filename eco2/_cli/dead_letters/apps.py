@@ -24,9 +24,6 @@ from infra.library.celery.checks import LAUNCHER_FOLDER
 _ECO2 = "eco2"
 _ECO2_WORKER = ("scan", "reward-worker")
 _ECO2_ACTIONS = {"retry": "requeue", "discard": "purge"}
-_EARLIER_RELEASE = re.compile(
-    "No such command '(letters|discard)'|(No such option|unrecognized arguments):? '?--selection"
-)
 _UNKNOWN_FILTER = re.compile(r"(?m)^warning: unknown --.*\n")
 _KUBECTL_EXIT = re.compile(r"(?m)^command terminated with exit code \d+\n")
 
@@ -68,8 +65,6 @@ def run_in_app(cluster: ClusterClient, candidates: list[WorkerDeployment], argum
     if done.returncode == 1 and is_from_the_pod and not _UNKNOWN_FILTER.sub("", errors):
         sys.stderr.write(f"The app {workers.app} has no dead letters that match.\n")
         return int(arguments.action != "list")
-    if _EARLIER_RELEASE.search(errors):
-        raise CliError(f"The pods of {workers.app} are from an earlier release of eco2. Run `pulumi up` first.")
     return done.returncode
 
 

@@ -15,7 +15,6 @@ from eco2._base.processes import run_in_terminal
 from eco2._cli.release import one_off_job
 from eco2._cli.release.processes import app_of, read_workloads, select_processes
 from eco2._cli.stack import Stack
-from eco2._cli.target import format_command
 from eco2._cli.workloads import CONSUMES
 from eco2._engine.kubectl import ClusterClient, ClusterError, Object, is_ready, name_of, namespace_of, namespaced_name
 from eco2._engine.watcher import read_scale_ups
@@ -65,11 +64,6 @@ def plan_job(stack: Stack, cluster: ClusterClient, process: str, memory: str, co
     if is_purge:
         _warn_of_other_queues(deployment, candidates)
     namespace, app = _identify_app(deployment)
-    if f"{namespace}/{one_off_name(app)}" not in stack.list_object_names("NetworkPolicy"):
-        raise CliError(
-            f"An earlier version of eco2 has deployed {app}, without network rules for one-off commands. Run: "
-            f"eco2 init --update && {format_command('deploy', stack)}"
-        )
     # After a failed release, the Deployment describes the pods that do not work.
     versions = failures.list_owned(cluster.items("replicasets", namespace), "Deployment", name_of(deployment))
     serving = [version for version in versions if version["status"].get("availableReplicas")]

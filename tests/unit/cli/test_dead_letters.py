@@ -166,21 +166,6 @@ def test_empty_list_is_distinguished_from_failure(eco2, capsys, typed, errors, c
     assert capsys.readouterr().err == message
 
 
-@pytest.mark.parametrize(
-    "errors",
-    [
-        "Error: No such command 'letters'.",
-        "Error: No such command 'discard'.",
-        "Error: No such option: --selection",
-        "Error: No such option '--selection'.",
-        "python -m app.deadletters: unrecognized arguments: --selection=1-0123456789ab",
-    ],
-)
-def test_pods_of_an_earlier_release_need_an_update(eco2, errors) -> None:
-    with pytest.raises(CliError, match="pulumi up"):
-        eco2("list", SHOP, errors=errors, code=2)
-
-
 def test_stack_selects_only_its_own_vhosts(eco2, monkeypatch) -> None:
     own = [
         {"type": "kubernetes:rabbitmq.com/v1beta1:Binding", "id": f"mq/{obj['metadata']['name']}"} for obj in vhost("a")

@@ -35,8 +35,8 @@ def main() -> None:
     import eco2_worker  # type: ignore[import-not-found]
 
     eco2_dns.install()
-    if own_command := eco2_dead_letters.COMMANDS.get("".join(sys.argv[1:2])):
-        own_command(sys.argv[2:], prog_name=own_command.name)
+    if sys.argv[1:2] == ["letters"]:
+        eco2_dead_letters.letters(sys.argv[2:], prog_name="letters")
     app = eco2_worker.load_app(os.environ["CELERY_APP"])
     eco2_checks.install_config_checks(app, python_loads_hook)
     eco2_ending.install_shutdown_hooks(app)

@@ -1,6 +1,6 @@
 """The commands that show, retry and discard dead letters. They need Celery, but do not import the user's app.
 
-``eco2 dead-letters`` runs ``letters`` in a worker's pod. ``dead-letters`` is the command of earlier releases.
+``eco2 dead-letters`` runs ``letters`` in a worker's pod.
 """
 
 from __future__ import annotations
@@ -116,7 +116,7 @@ class _Search:
     def is_rest_large(self) -> bool:
         return bool(self._reader.is_rest_large())
 
-    def read_oldest(self, limit: int | None, selection: Any = None, *, is_dry_run: bool) -> Iterator[_DeadLetter]:
+    def read_oldest(self, limit: int | None, selection: Any, *, is_dry_run: bool) -> Iterator[_DeadLetter]:
         """With a limit, reads the queues twice. The bodies might not fit into the worker's memory."""
         if (limit := selection.count if selection else limit) is None:
             yield from self.read()
@@ -310,21 +310,3 @@ def _exit_if_none(count: int, search: _Search) -> None:
     """Exits with code 1 and no message if nothing matched, as Eco²'s own command does."""
     if not count:
         click.get_current_context().exit(_INCOMPLETE if search.gaps else 1)
-
-
-@click.command("dead-letters")
-@click.argument("queue")
-@click.option("--send-to", metavar="QUEUE", help="Move the tasks to this queue, where they run again.")
-@click.option("--limit", type=_LIMIT, default=100, show_default=True, help="The maximum number of tasks.")
-def dead_letters(queue: str, send_to: str | None, limit: int) -> None:
-    """List the oldest dead letters of QUEUE, one per line: id, task and reason."""
-    if send_to is not None:
-        _require_known_queue(send_to, list(eco2_settings.QUEUES))
-    with _Search([queue], {}) as search:
-        for letter in search.read_oldest(limit, is_dry_run=send_to is None):
-            click.echo("{task_id} {task} {reason}".format(**letter.summary))
-            if send_to is not None:
-                search.move(letter, send_to)
-
-
-COMMANDS = {command.name: command for command in (letters, dead_letters)}

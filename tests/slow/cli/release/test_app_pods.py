@@ -30,7 +30,7 @@ class RecordedCluster(ClusterClient):
     def __init__(self, recording: Recording) -> None:
         self.objects = [
             {"kind": kind, "metadata": resource.metadata, "spec": resource.spec}
-            for kind in ("Deployment", "Job", "StatefulSet", "NetworkPolicy")
+            for kind in ("Deployment", "Job", "StatefulSet")
             for resource in recording.of_kind(kind)
         ]
         state = tuple(
