@@ -70,7 +70,7 @@ class _Item(Entry):
 class LoadCheck:
     file: DefinitionsFile
     """Everything that the broker loads, which may come from several files."""
-    chosen_series: Series | None = None
+    chosen_series: Series | None
 
     @cached_property
     def _series(self) -> Series:

@@ -25,7 +25,7 @@ _BROKER_HEADER_PREFIXES = (b"x-first-death-", b"x-last-death-")
 class Letter:
     owner: str
     """The queue whose dead-letter queue holds the message. Other queues can send their dead letters there too."""
-    channel: object = None
+    channel: object
     """The channel to which the delivery tag belongs."""
     delivery_tag: int
     delivery_key: str

@@ -12,8 +12,9 @@ from eco2._cli.doctor.remedies import update_command
 from eco2._cli.findings import Finding, Severity, failed_finding, warning_finding
 from eco2._cli.images.replaced import find_images_released_elsewhere
 from eco2._cli.launcher_warnings import check_launchers
-from eco2._cli.preflight.checks import CONTEXT, check_all
+from eco2._cli.preflight.checks import check_all
 from eco2._cli.preflight.images import merge_warnings
+from eco2._cli.preflight.tools import CONTEXT
 from eco2._cli.stack import Stack, load_stack
 from eco2._engine.kubectl import ClusterClient, ClusterError
 

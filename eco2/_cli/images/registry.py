@@ -118,7 +118,7 @@ def registry_host(text: str) -> str:
     return first if slash and (first == "localhost" or re.search(r"[.:A-Z]", first)) else ""
 
 
-def login_command(host: str, engine: str = "docker") -> str:
+def login_command(host: str, engine: str) -> str:
     if ecr := _ECR.fullmatch(host):
         return f"aws ecr get-login-password --region {ecr[1]} | {engine} login --username AWS --password-stdin {host}"
     return f"{engine} login {host}"

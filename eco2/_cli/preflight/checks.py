@@ -20,7 +20,6 @@ from eco2._cli.preflight import (
     versions,
 )
 from eco2._cli.preflight.images import check_images, check_localhost, list_running_images
-from eco2._cli.preflight.tools import CONTEXT as CONTEXT
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError, Forbidden
 from infra.library.engine.errors import SettingsError

@@ -99,7 +99,7 @@ def list_running_images(stack: Stack, cluster: ClusterClient) -> set[str]:
 
 
 def check_images(
-    stack: Stack, architectures: Collection[str], running: Collection[str] = (), local: LocalCluster | None = None
+    stack: Stack, architectures: Collection[str], running: Collection[str], local: LocalCluster | None
 ) -> list[Finding]:
     """Returns one finding per image. Its settings only add a digest, or a placeholder for an unpushed image."""
     try:

@@ -45,7 +45,7 @@ def adapt_pulumi(workspace: Workspace, head: Side | None = None, base: Side | No
 
 
 def run_preview(
-    workspace: Workspace, *options: str, head: Side, base: Side | None = None, python: str = ""
+    workspace: Workspace, *options: str, head: Side, base: Side | None = None, python: str
 ) -> tuple[Events, Journal]:
     # Pulumi.yaml may ask for a refresh, but the base's resources exist nowhere.
     events = adapt_pulumi(workspace, head, base, python).preview("--refresh=false", *options)

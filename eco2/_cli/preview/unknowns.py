@@ -13,7 +13,7 @@ ALTERNATIVE = "compare with the deployed stack, as docs/how-to/ci-and-gitops.md#
 _LISTED_LOOKUPS = 4
 
 
-def describe_lookups(journal: Journal, *, has_failed: bool = False) -> str:
+def describe_lookups(journal: Journal, *, has_failed: bool) -> str:
     names = sorted({journal.origins[lookup] for lookup in journal.lookups})
     # "url of the stack platform" says more than "the stack platform".
     names = [name for name in names if not any(other.endswith(f" of {name}") for other in names)]

@@ -27,7 +27,7 @@ _PURGE = re.compile(r"\bcelery\s(.*\s)?(queue\.)?purge(?![\w.-])|\bcontrol\.purg
 """Only a queue's workers may purge it. `celery purge` hides the broker's refusal, and reports an empty queue."""
 
 
-def run_one_off(stack: Stack, command: Sequence[str], *, process: str = "", memory: str = "") -> int:
+def run_one_off(stack: Stack, command: Sequence[str], *, process: str, memory: str) -> int:
     """Returns the command's exit code. Raises ``CliError``."""
     cluster = stack.cluster()
     job = plan_job(stack, cluster, process, memory, command)
@@ -52,7 +52,7 @@ def run_one_off(stack: Stack, command: Sequence[str], *, process: str = "", memo
     return code
 
 
-def plan_job(stack: Stack, cluster: ClusterClient, process: str, memory: str, command: Sequence[str] = ()) -> Object:
+def plan_job(stack: Stack, cluster: ClusterClient, process: str, memory: str, command: Sequence[str]) -> Object:
     deployments = read_workloads(stack, cluster, "Deployment")
     workers = {_identify_app(found): found for found in deployments if one_off_job.is_celery_process(found)}
     if not workers:

@@ -52,7 +52,7 @@ def is_celery_process(deployment: Object) -> bool:
     return LAUNCHER_FOLDER in _get_words(_get_main_container(deployment))
 
 
-def build_job(name: str, source: Object, worker: Object, memory: str = "") -> Object:
+def build_job(name: str, source: Object, worker: Object, memory: str) -> Object:
     """Copies the pod of ``source``, a Deployment or ReplicaSet. The app's ``worker`` shows how commands are started."""
     template = copy.deepcopy(source["spec"]["template"])
     # With another component label, the pod is part of no Deployment, Service, disruption budget or autoscaler.

@@ -16,7 +16,7 @@ def find_current_release(updates: Sequence[Update]) -> Update | None:
     return next((update for update in updates if update.has_succeeded or update.is_rollback), None)
 
 
-def choose_rollback_images(updates: Sequence[Update], keys: Sequence[str], *, is_intact: bool = True) -> dict[str, str]:
+def choose_rollback_images(updates: Sequence[Update], keys: Sequence[str], *, is_intact: bool) -> dict[str, str]:
     """Returns the images by key. ``is_intact`` tells whether the cluster runs only the current release."""
     releases = _list_good_releases(updates, keys)
     current = find_current_release(updates)

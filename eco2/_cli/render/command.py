@@ -1,7 +1,7 @@
 """Implements ``render``: Pulumi plans the stack from an empty state, and the objects are written as files."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 
 import yaml
@@ -37,9 +37,9 @@ class RenderOptions:
 
     stack: str
     out: Path
-    settings: Mapping[str, str] = field(default_factory=dict)
+    settings: Mapping[str, str]
     """Values that override the stack's settings."""
-    stack_file: Path | None = None
+    stack_file: Path | None
     """A stack file to use instead of Pulumi.<stack>.yaml."""
 
 

@@ -61,11 +61,11 @@ class Publisher:
     """A digest that changes with the Secret. Set it as a pod annotation, so that a change replaces your pods."""
     needs: Sequence[pulumi.Resource]
     """The resources to list in the ``depends_on`` of your pods."""
-    env: Sequence[core.EnvVarArgs] = ()
+    env: Sequence[core.EnvVarArgs]
     """Add these variables to your container. The hook needs them."""
-    volumes: Sequence[core.VolumeArgs] = ()
+    volumes: Sequence[core.VolumeArgs]
     """Add these volumes to your pod. They contain the hook, which applies the Secret's settings to Celery."""
-    volume_mounts: Sequence[core.VolumeMountArgs] = ()
+    volume_mounts: Sequence[core.VolumeMountArgs]
     """Add these mounts to your container, so that its Python processes load the hook."""
 
 

@@ -48,6 +48,6 @@ def test_truncated_properties_are_rejected(fields, headers, position) -> None:
 @given(FIELDS, HEADERS, TEXT, st.binary(max_size=8))
 def test_any_letter_prints_without_control_characters(fields, headers, key, body) -> None:
     properties = Properties.parse(encode(fields, headers))
-    letter = Letter(owner="invoices", delivery_tag=1, delivery_key=key, properties=properties, body=body)
+    letter = Letter(owner="invoices", channel=None, delivery_tag=1, delivery_key=key, properties=properties, body=body)
     assert letter.format_row().isprintable()
     assert json.loads(letter.format_details(), parse_constant=pytest.fail)["queue"] == "invoices"

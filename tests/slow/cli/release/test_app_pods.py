@@ -53,7 +53,7 @@ class RecordedCluster(ClusterClient):
         return json.dumps({"items": pods})
 
     def one_off_pod(self, process: str = "", memory: str = "") -> Object:
-        return dict(plan_job(self.stack, self, process, memory)["spec"]["template"])
+        return dict(plan_job(self.stack, self, process, memory, ())["spec"]["template"])
 
 
 def test_one_off_pod_has_the_apps_secrets_and_network_but_no_traffic() -> None:

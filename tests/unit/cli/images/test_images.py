@@ -122,7 +122,7 @@ def finding(stack: Stack, key: str, *processors: str) -> Finding:
     """Checks a single image, because the others are in registries on the internet."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(checks, "required_image_keys", lambda _: [key if ":" in key else f"eco2:{key}"])
-        [found] = check_images(stack, processors or ["amd64"])
+        [found] = check_images(stack, processors or ["amd64"], running=(), local=None)
     return found
 
 

@@ -90,7 +90,8 @@ def test_only_loopback_registries_are_local() -> None:
 
 def test_login_to_ecr_names_its_region() -> None:
     host = "123456789012.dkr.ecr.ap-northeast-2.amazonaws.com"
-    assert login_command(host).startswith("aws ecr get-login-password --region ap-northeast-2 | docker login")
+    command = login_command(host, "docker")
+    assert command.startswith("aws ecr get-login-password --region ap-northeast-2 | docker login")
     assert login_command("ghcr.io", "podman") == "podman login ghcr.io"
 
 

@@ -34,7 +34,7 @@ def read(story: str, commit_title: str = "Add a task") -> list[history.Update]:
 
 
 def choose(story: str) -> str:
-    return choose_rollback_images(read(story), ["shop:image"])["shop:image"]
+    return choose_rollback_images(read(story), ["shop:image"], is_intact=True)["shop:image"]
 
 
 @pytest.mark.parametrize(
