@@ -39,8 +39,9 @@ def work_queues(vhost: str, *names: str) -> Definitions:
     queues = {name: forward(day, 256 * mib, "dlx", f"dlq.{name}") for name in names}
     queues["alternate"] = forward(1, 512 * mib, "unrouted")
     bindings = [Binding(exchange="work", queue=name, routing_key=name) for name in names]
-    bindings += [Binding(exchange="alternate", queue="alternate"), Binding(exchange="unrouted", queue="dlq.unrouted")]
-    for name in (*names, "unrouted"):
+    unrouted = "unrouted"
+    bindings += [Binding(exchange="alternate", queue="alternate"), Binding(exchange=unrouted, queue=f"dlq.{unrouted}")]
+    for name in (*names, unrouted):
         dead, archive = f"dlq.{name}", f"archive.{name}"
         queues[dead] = forward(7 * day, 512 * mib, "dlx", archive) | {"delivery-limit": -1}
         queues[archive] = {"delivery-limit": -1, "message-ttl": 30 * day}
