@@ -15,7 +15,7 @@ from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import EXAMPLES, Checkout
 from eco2._base.text import read_ignore_file, read_text
-from eco2._project import imports, own_app, policy_packs, program_code, requirements, workflow
+from eco2._project import imports, own_app, policy_packs, requirements, workflow
 from eco2._project.build_context import find_ignore_file
 from eco2._project.private_files import GIT_IGNORED, PRIVATE_FILES
 from eco2._project.requirements import PACK
@@ -55,7 +55,8 @@ def update_project(checkout: Checkout, folder: Path) -> list[Path]:
         read_text(folder / name)
     RequirementsFile(requirements.get_requirements_path(folder))
     _check_ignore_files(folder, has_image=(folder / _DOCKERFILE).is_file())
-    files = _pin_wheel(folder, Wheel.from_package(checkout), aws=program_code.uses_name(folder, "settings.load"))
+    program = read_text(requirements.get_requirements_path(folder).with_name("__main__.py"), errors="replace")
+    files = _pin_wheel(folder, Wheel.from_package(checkout), aws="settings.load(" in program)
     _add_lines(folder / ".gitignore", *GIT_IGNORED)
     files += _prefix_imports(checkout, folder)
     files += _remove_obsolete_setting(folder / "Pulumi.yaml")
@@ -84,12 +85,13 @@ def _remove_obsolete_rule(folder: Path) -> list[Path]:
 
 
 def _prefix_imports(checkout: Checkout, folder: Path) -> list[Path]:
-    """Edit the files beside the program and the policy pack, and return those that have changed."""
+    """Edit the files of the program and the policy pack, and return those that have changed."""
     folders = (requirements.get_requirements_path(folder).parent, folder / "policies")
+    own_files = [file.relative_to(folder) for file in imports.list_python_files(folder)]
     changed = []
-    for file in sorted(file for parent in folders for file in parent.glob("[!.]*.py")):
+    for file in sorted({file for parent in folders for file in imports.list_python_files(parent) if file.is_file()}):
         code = file.read_bytes()
-        if (edited := imports.add_prefix(code, checkout.root, (folder, file.parent))) != code:
+        if (edited := imports.add_prefix(code, checkout.root, own_files)) != code:
             file.write_bytes(edited)
             changed.append(file.relative_to(folder))
     return changed

@@ -71,6 +71,41 @@ def test_update_prefixes_only_imports_of_eco2s_modules(tmp_path: Path, monkeypat
     assert program.read_bytes() == prefixed + own
 
 
+@pytest.mark.parametrize(
+    ("own_file", "before", "after"),
+    [
+        ("", "import infra.library.kubernetes.flows as flows", "import eco2.infra.library.kubernetes.flows as flows"),
+        ("", "from app import topology", "from eco2.app import topology"),
+        ("", "from infra import (\n    config,\n)", "from eco2.infra import (\n    config,\n)"),
+        ("", "from infra import RabbitMQ", "from eco2 import RabbitMQ"),
+        ("", "from app.settings import QUEUES", None),
+        ("", "from mine import policies as rules", None),
+        ("", "from mine import infra as own", None),
+        ("src/app/topology.py", "from app.topology import QUEUES", None),
+        ("src/infra/__init__.py", "from infra import zone", None),
+        (
+            ".venv/infra/config/settings.py",
+            "from infra.config import settings",
+            "from eco2.infra.config import settings",
+        ),
+    ],
+)
+def test_update_prefixes_each_form_of_import_in_subfolders(tmp_path, monkeypatch, own_file, before, after):
+    create_project(Checkout.locate_current(), tmp_path, "celery")
+    monkeypatch.setattr(project, "_pin_wheel", lambda *_, **__: [])
+    monkeypatch.setattr(project.Wheel, "from_package", lambda _: None)
+    (tmp_path / "stacks" / "__main__.py").write_text("type Names = list[str]  # The syntax of a newer Python\n")
+    part = tmp_path / "stacks" / "parts" / "queues.py"
+    for file in (tmp_path / (own_file or "other.py"), part):
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.touch()
+    part.write_text(before)
+
+    project.update_project(Checkout.locate_current(), tmp_path)
+
+    assert part.read_text() == (after or before)
+
+
 def test_init_refuses_to_overwrite_files(tmp_path: Path) -> None:
     (tmp_path / "Pulumi.dev.yaml").write_text("mine")
     with pytest.raises(CliError, match=r"Pulumi\.dev\.yaml"):
