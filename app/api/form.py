@@ -31,6 +31,9 @@ _BARE_LINE_FEED = (
     "A header in the form has a line feed without a carriage return. "
     "End each header line with CRLF, and write a line feed in a file name as %0A"
 )
+_UTF_8 = "utf_8_sig"
+_WESTERN = ("latin_1", "cp1252")
+"""Clients declare these by default, also for UTF-8. They decode most bytes, but real text in them is not UTF-8."""
 _CHARSET_FAMILIES = ("ascii", "big5", "cp", "euc", "gb", "iso", "koi8", "latin", "mac", "shift_jis", "tis", "utf")
 _CODECS = {
     **{
@@ -38,14 +41,16 @@ _CODECS = {
         for codec in pkgutil.iter_modules(encodings.__path__)
         if codec.name.startswith(_CHARSET_FAMILIES) and codec.name != "utf_7"
     },
-    "utf_8": "utf_8_sig",
+    "utf_8": _UTF_8,
     # Clients on Windows declare these three charsets for Microsoft's supersets of them.
     "euc_kr": "cp949",
     "gb2312": "gbk",
     "shift_jis": "cp932",
     # Python lacks these names.
+    "windows_31j": "cp932",
     "windows_874": "cp874",
     "windows_949": "cp949",
+    "x_windows_949": "cp949",
 }
 """The codec for each charset. Python's other codecs transform text, as ``unicode_escape`` and ``punycode`` do, and
 UTF-7 can yield invalid Unicode."""
@@ -191,21 +196,15 @@ class _FormParts:
 
 
 def _decode_field(name: str, text: bytearray, declared: bytes) -> str:
-    """Decodes a field in its declared charset, which defaults to UTF-8. Raises ``Problem``."""
+    """Decodes a field in its declared charset, or else as UTF-8, which clients often mislabel. Raises ``Problem``."""
     charset = declared.decode("ascii", "replace") or "UTF-8"
     # Python's own lookup would cache every unknown name that a client sends.
     key = encodings.normalize_encoding(charset.lower())
-    try:
-        codec = _CODECS[aliases.get(key, key)]
-        if codec == "latin_1":
-            # Java clients declare this charset by default, also for UTF-8. Real Latin-1 text is not valid UTF-8.
-            with suppress(UnicodeDecodeError):
-                return text.decode("utf-8-sig")
-        return text.decode(codec)
-    except KeyError:
-        cause = f"its charset {charset[:200]!r} is unknown"
-    except UnicodeDecodeError:
-        cause = f"it is not valid {charset[:200]}"
+    codec = _CODECS.get(aliases.get(key, key))
+    for candidate in (_UTF_8, codec) if codec in _WESTERN else (codec, _UTF_8):
+        with suppress(UnicodeDecodeError):
+            return text.decode(candidate or _UTF_8)
+    cause = f"it is not valid {charset[:200]}" if codec else f"its charset {charset[:200]!r} is unknown"
     raise invalid_form_error(f"The field `{name}` cannot be read: {cause}. Send UTF-8, or declare the correct charset.")
 
 

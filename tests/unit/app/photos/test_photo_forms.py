@@ -85,7 +85,7 @@ def form_with_text(text: bytes, charset: str) -> bytes:
         ("", QUESTION.encode("utf-16"), "it is not valid UTF-8"),
         ("Shift_JIS", b"\x81", "it is not valid Shift_JIS"),
         *(
-            (charset, b"can", f"its charset '{charset}' is unknown")
+            (charset, b"caf\xe9", f"its charset '{charset}' is unknown")
             for charset in ("made-up", "base64", "unicode_escape", "punycode", "idna", "undefined", "utf-7")
         ),
     ],
@@ -102,7 +102,11 @@ def test_undecodable_field_is_refused(api: Api, charset: str, text: bytes, cause
         ("UTF-8", "utf-8-sig", "café"),
         ("utf-16", "utf-16-le", "can"),
         ("ISO-8859-1", "latin-1", "café"),
-        ("ISO-8859-1", "utf-8", QUESTION),
+        *(
+            (wrong, "utf-8", "페트병 어떻게")
+            for wrong in ("ISO-8859-1", "windows-1252", "US-ASCII", "EUC-KR", "made-up")
+        ),
+        ("x-windows-949", "cp949", "책"),
         ("ISO-8859-15", "iso8859-15", "5 €"),
         ("windows-1251", "cp1251", "банка"),
         ("Shift_JIS", "cp932", "空き缶①"),
