@@ -7,16 +7,18 @@ from eco2._base.errors import CliError
 
 
 class EncodingError(CliError):
-    def __init__(self, file: Path | str) -> None:
-        super().__init__(f"{file} is not UTF-8: save it in that encoding")
+    def __init__(self, file: Path | str, valid_start: bytes = b"") -> None:
+        line = valid_start.count(b"\n") + 1
+        location = f" (line {line})" if valid_start else ""
+        super().__init__(f"{file} is not UTF-8{location}: save it in that encoding")
 
 
 def decode(content: bytes, file: Path | str, encoding: str, errors: str = "strict") -> str:
     """Returns the text of a file's content. ``errors`` applies only to UTF-8. Raises ``EncodingError``."""
     try:
         text = content.decode(encoding, errors if encoding.startswith("utf-8") else "strict")
-    except UnicodeDecodeError:
-        raise EncodingError(file) from None
+    except UnicodeDecodeError as error:
+        raise EncodingError(file, error.object[: error.start]) from None
     # Zero bytes are valid UTF-8, but come from UTF-16, which `>>` appends in Windows PowerShell 5.
     if "\0" in text:
         raise EncodingError(file)

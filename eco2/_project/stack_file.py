@@ -43,7 +43,7 @@ def read_stack_file(file: Path) -> dict[str, Any]:
     except yaml.reader.ReaderError as error:
         if error.encoding == "unicode" and error.character:
             raise CliError(f"{file} contains the control character U+{error.character:04X}. Remove it") from None
-        raise EncodingError(file) from None
+        raise EncodingError(file, file.read_bytes()[: error.position]) from None
     if not isinstance(content, dict) or not isinstance(content.get("config") or {}, dict):
         raise CliError(
             f"{file} is not a valid stack file. Put settings below `config:`, as in `  {NAMESPACE}:apiReplicas: 2`"

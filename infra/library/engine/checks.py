@@ -39,7 +39,7 @@ def one_of(*allowed: str) -> Check:
     @when_known
     def check_allowed(name: str, value: str) -> None:
         if value not in allowed:
-            raise SettingsError(f"{name} must be one of {', '.join(allowed)} (got {value!r}).")
+            raise SettingsError(f"{name} must be one of {', '.join(filter(None, allowed))} (got {value!r}).")
 
     return check_allowed
 

@@ -149,7 +149,7 @@ def test_stack_file_accepts_any_encoding_and_line_ending(encoding: str, line_end
     [
         (b"config:\n  eco2:a: 1\n\teco2:b: 2\n", "line 3: found character '\\\\t'"),
         (b"config:\n  eco2:a: [1\n", "line 3: expected"),
-        ("config:\n  # 우리 것\n".encode("cp949"), "is not UTF-8"),
+        ("config:\n  # 우리 것\n".encode("cp949"), r"is not UTF-8 \(line 2\)"),
         ("config: {}\n".encode("utf-16-le"), "is not UTF-8"),
         (b"config:\n  eco2:a: \x1b\n", "control character U.001B"),
         (b"config:\n  eco2:apiReplicas:2\n", "is not a valid stack file.* eco2:apiReplicas: 2"),
