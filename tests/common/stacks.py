@@ -12,9 +12,9 @@ from typing import Any
 
 import pytest
 import yaml
+from eco2 import Cluster, Operators
 from pulumi import _types
 
-from infra.library.kubernetes.cluster import Cluster, Operators
 from tests.common.recording import EchoMocks, Recording, record, to_config_text
 
 ROOT = Path(__file__).parents[2]
