@@ -24,6 +24,7 @@ from tests.cluster.new_user import LAB_FLAGS, ManifestServer, NewUser, create_ne
 from tests.cluster.reachability import running_pods
 from tests.cluster.workloads import REWARDS, scaled
 from tests.common.clients import Json, ModelControl, Scans, wait_for
+from tests.common.package import install_language_host
 from tests.common.registry import Registry
 
 pytestmark = pytest.mark.long
@@ -108,8 +109,9 @@ def test_setup_and_doctor_need_neither_root_nor_go(user: NewUser, shared_dir: Pa
     home = shared_dir / "nobody"
     programs = Path(user.shell.environment["KUBECONFIG"]).with_name("bin")
     home.mkdir(mode=0o700)
-    for program in ("pulumi", "pulumi-language-python", "kubectl"):
+    for program in ("pulumi", "kubectl"):
         shutil.copy(programs / program, home)
+    install_language_host(home)
     variables = {
         "PATH": f"{shared_dir / 'environment' / 'bin'}:{home}",
         "HOME": home,

@@ -4,9 +4,26 @@ import os
 import subprocess
 from pathlib import Path
 
+from eco2._engine.official_pulumi import LANGUAGE_HOST
 from tests.common.clients import ROOT
 
 UV = ROOT / ".venv" / "bin" / "uv"
+_HOST = """#!/usr/bin/env -S python3 -u
+from eco2._base.paths import prefer_own_packages
+
+prefer_own_packages()
+
+from lab.pulumi.language_host import main
+
+main()
+"""
+
+
+def install_language_host(programs: Path) -> None:
+    """Stands in for Pulumi's own Python host. It runs the lab's host from the environment on PATH."""
+    host = programs / LANGUAGE_HOST
+    host.write_text(_HOST)
+    host.chmod(0o755)
 
 
 class Package:

@@ -24,7 +24,7 @@ from lab.builder.building import ensure_kubectl, ensure_pulumi
 from lab.builder.manifests import Manifests
 from lab.chaos.clients import PHOTO
 from tests.common.clients import ROOT
-from tests.common.package import Package, UvTool, build_wheel
+from tests.common.package import Package, UvTool, build_wheel, install_language_host
 from tests.common.releases import LAST_RELEASE
 from tests.common.servers import Downloads
 from tests.preview.projects import assert_passes_the_policies
@@ -95,7 +95,7 @@ def install_pulumi(programs: Path, downloads: Path) -> None:
     built = ensure_pulumi(checkout)
     programs.mkdir()
     hard_link(built["pulumi"], programs / "pulumi")
-    shutil.copy(checkout.lab / "pulumi" / "bin" / LANGUAGE_HOST, programs)
+    install_language_host(programs)
     (programs / "go").symlink_to("/bin/false")
     downloads.mkdir()
     system = "-".join(run(["go", "env", "GOOS", "GOARCH"]).split())

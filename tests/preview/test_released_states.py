@@ -27,6 +27,8 @@ os.environ["SUFFIX"] = {suffix!r}
 for name in {names}:
     runpy.run_path(f"{folder}/{{name}}.py")
 """
+ALIAS = 'import sys, infra; sys.modules["eco2"] = infra'
+"""The checkouts of the first commits have the components only in ``infra``."""
 
 
 @pytest.fixture
@@ -38,7 +40,7 @@ def stack(tmp_path: Path) -> Iterator[OfflineStack]:
 def run(stack: OfflineStack, command: str, *names: str, root: Path = ROOT, suffix: str = "-new") -> str:
     """Runs several programs as one. ``suffix`` is what the programs that rename a component add to its name."""
     main = MAIN.format(suffix=suffix, names=names, folder=Path(__file__).with_name("programs"))
-    (stack.folder / "__main__.py").write_text(main)
+    (stack.folder / "__main__.py").write_text(main if (root / "eco2").is_dir() else ALIAS + main)
     return stack.pulumi(*command.split(), root=root)
 
 
