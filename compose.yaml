@@ -241,6 +241,8 @@ services:
     <<: *service
     image: ${REDIS_IMAGE:-redis:8.2.10}
     user: redis
+    # Redis rewrites its files before it stops.
+    stop_grace_period: 90s
     environment:
       REDIS_PASSWORD: ${REDIS_PASSWORD}
       # Deleted photos leave the volume at this interval.

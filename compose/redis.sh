@@ -15,9 +15,10 @@ requirepass $REDIS_PASSWORD
 CONFIGURATION
 server=$!
 
-# The volume may rest for weeks after a stop, so it must not keep deleted photos. The engine allows a stop 10 seconds.
+# The volume may rest for weeks after a stop, so it must not keep deleted photos. compose.yaml allows a stop 90 seconds.
 stop() {
-    timeout 8 sh /etc/eco2/redis-rewrite.sh
+    timeout 80 sh /etc/eco2/redis-rewrite.sh ||
+        echo 'Cannot rewrite the append-only file, so deleted data stays on the volume until the next start.'
     kill $server
     wait $server
     exit $?

@@ -24,6 +24,7 @@ pytestmark = [pytest.mark.privileged, pytest.mark.usefixtures("clean_queues")]
 TIMEOUT_SECONDS = 120
 ERASURE_SECONDS = 600
 PHOTO_BYTES = 150_000
+ADD_FILLERS = "for i = 1, 50000 do redis.call('SET', 'filler:' .. i, 1, 'EX', 60) end"
 
 
 @pytest.fixture
@@ -106,17 +107,33 @@ def test_erased_and_completed_photos_leave_the_volume(
 
 
 def test_stop_removes_deleted_and_expired_data_from_the_volume(application: Application, volume: Path) -> None:
-    """Among many keys that expire later, Redis would take minutes to notice the expired one."""
+    """Among many keys that expire later, Redis would take minutes to notice the expired one.
+
+    The rewrite takes at least 10 seconds, as on a slow disk. That is all the time that a stop has by default.
+    """
     deleted, expired = (str(uuid.uuid4()).encode() for _ in range(2))
-    fill = "for i = 1, 50000 do redis.call('SET', 'filler:' .. i, 1, 'EX', 60) end"
     with application.redis() as redis:
-        redis.eval(fill, 0)
+        redis.eval(ADD_FILLERS, 0)
+        redis.config_set("rdb-key-save-delay", 200)
         redis.set("deleted", deleted)
         redis.delete("deleted")
         redis.set("expired", expired, px=1)
     with application.healthy_afterwards(), application.without("redis"):
         assert application.exit_code("redis") == 0
-        assert not find_in_files(volume, deleted, expired)
+        assert not find_in_files(volume, deleted, expired), application.logs("redis")
+
+
+def test_simultaneous_rewrites_both_succeed(application: Application) -> None:
+    """A stop may coincide with the periodic rewrite, and Redis refuses a second one while the first is running."""
+    rewrite = "REDISCLI_AUTH=$REDIS_PASSWORD sh /etc/eco2/redis-rewrite.sh"
+    with application.redis() as redis:
+        redis.eval(ADD_FILLERS, 0)
+        redis.config_set("rdb-key-save-delay", -10)  # Every tenth key waits, so the rewrites overlap.
+        try:
+            codes = application.exec("redis", "sh", "-c", f"{rewrite} & {rewrite}; echo $?; wait $!; echo $?").stdout
+        finally:
+            redis.config_set("rdb-key-save-delay", 0)
+    assert codes.split() == ["0", "0"]
 
 
 def test_start_removes_deleted_data_and_leftovers_from_the_volume(application: Application, volume: Path) -> None:

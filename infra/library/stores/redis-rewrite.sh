@@ -20,11 +20,21 @@ delete_expired_keys() {
     done
 }
 
+# A rewrite that has already begun would keep the latest deletions, so this starts another one after it.
+start_rewrite() {
+    while :; do
+        while [ "$(ask ping)" != PONG ] || is_rewriting; do sleep 1; done
+        delete_expired_keys
+        case $(ask bgrewriteaof) in
+            *'rewriting started'* | *'rewriting scheduled'*) return 0 ;;
+            *'already in progress'*) ;;
+            *) return 1 ;;
+        esac
+    done
+}
+
 rewrite() {
-    # A rewrite that has already begun would keep the latest deletions.
-    while [ "$(ask ping)" != PONG ] || is_rewriting; do sleep 1; done
-    delete_expired_keys
-    ask bgrewriteaof | grep -qE 'rewriting (started|scheduled)' || return
+    start_rewrite || return
     while is_rewriting; do sleep 0.5; done
     ask info persistence | grep -qx aof_last_bgrewrite_status:ok || return
     # A replica leaves dump.rdb after a full synchronisation, and the start script leaves damaged.aof after a repair.
