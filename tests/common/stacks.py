@@ -43,19 +43,19 @@ def pytest_collection_finish() -> None:
     gc.freeze()
 
 
-def stack_config(stack: str, **overlay: Any) -> dict[str, Any]:
+def stack_config(stack: str, root: Path = ROOT, /, **overlay: Any) -> dict[str, Any]:
     """Returns the configuration that the engine would pass: the defaults, then the stack file, then ``overlay``."""
-    schema = read_config("Pulumi.yaml")
+    schema = read_config("Pulumi.yaml", root)
     defaults = {f"eco2:{key}": entry["default"] for key, entry in schema.items() if "default" in entry}
-    stack_values = read_config(f"Pulumi.{stack}.yaml")
+    stack_values = read_config(f"Pulumi.{stack}.yaml", root)
     unset = UNSET | (IMAGES if stack_values.get("eco2:imageDigests") == "required" else {})
     return {**defaults, **stack_values, **{f"eco2:{key}": value for key, value in (unset | overlay).items()}}
 
 
 @functools.cache
-def read_config(file: str) -> dict[str, Any]:
+def read_config(file: str, root: Path = ROOT) -> dict[str, Any]:
     """Returns the ``config`` section of a file in the project root."""
-    section: dict[str, Any] = yaml.safe_load((ROOT / file).read_text())["config"]
+    section: dict[str, Any] = yaml.safe_load((root / file).read_text())["config"]
     return section
 
 

@@ -10,6 +10,7 @@ import os
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 import eco2
@@ -271,7 +272,8 @@ def vhost(name: str = "shop", broker: str = "mq", **arguments: Any) -> None:
 
 def own_stack(setting: str, **overlay: Any) -> None:
     """Declares the part of Eco²'s stack that the setting affects."""
-    values = stack_config("dev", protectData=False, **overlay).items()
+    root = Path(settings.__file__).parents[2]  # A release has its own defaults.
+    values = stack_config("dev", root, protectData=False, **overlay).items()
     texts = {key: value if isinstance(value, str) else json.dumps(value) for key, value in values}
     pulumi.runtime.set_all_config(texts, ["eco2:modelApiKey", "eco2:redisPassword", "eco2:postgresPassword"])
     config = settings.load()
