@@ -15,7 +15,8 @@ requirepass $REDIS_PASSWORD
 CONFIGURATION
 server=$!
 
-# The volume may rest for weeks after a stop, so it must not keep deleted photos. compose.yaml allows a stop 90 seconds.
+# The volume may rest for weeks after a stop, so it must not keep deleted photos.
+# The rewrite must end within Redis' stop_grace_period in compose.yaml.
 stop() {
     timeout 80 sh /etc/eco2/redis-rewrite.sh ||
         echo 'Cannot rewrite the append-only file, so deleted data stays on the volume until the next start.'

@@ -109,7 +109,7 @@ def test_erased_and_completed_photos_leave_the_volume(
 def test_stop_removes_deleted_and_expired_data_from_the_volume(application: Application, volume: Path) -> None:
     """Among many keys that expire later, Redis would take minutes to notice the expired one.
 
-    The rewrite takes at least 10 seconds, as on a slow disk. That is all the time that a stop has by default.
+    The rewrite is slowed to at least 10 seconds, as on a slow disk.
     """
     deleted, expired = (str(uuid.uuid4()).encode() for _ in range(2))
     with application.redis() as redis:

@@ -172,6 +172,12 @@ def test_model_settings_reach_the_services_that_depend_on_them() -> None:
     assert project("compose.yaml")["services"]["scan-worker"]["stop_grace_period"] == "1m30s"
 
 
+def test_redis_grace_period_outlasts_its_last_rewrite() -> None:
+    [rewrite_seconds] = re.findall(r"timeout (\d+) ", (ROOT / "compose" / "redis.sh").read_text())
+    grace_period = yaml.safe_load((ROOT / "compose.yaml").read_text())["services"]["redis"]["stop_grace_period"]
+    assert int(rewrite_seconds) < int(grace_period.removesuffix("s"))
+
+
 def test_store_configuration_matches_stacks() -> None:
     stack = run_stack("dev")
     in_cluster = stack.one("ConfigMap", "redis").inputs["data"]["redis.conf"].splitlines()
