@@ -188,7 +188,7 @@ class ApiSettings(Settings, WebhookSettings):
     """The workers' timeout of one model call. It tells clients how long a scan may take."""
 
     outbox_max_entries: PositiveInt = 5000
-    """The maximum number of scans waiting for the broker. Further ones get a 429. The default is 2 minutes at 40/s."""
+    """The limit of the scans, and of the webhooks, that wait for the broker. The default is 2 minutes at 40/s."""
 
     user_open_scans: NonNegativeInt = 0
     """The maximum number of waiting or running scans per user. 0 means unlimited."""

@@ -38,7 +38,7 @@ _FAILOVER_SECONDS = 30
 
 
 class OutboxFull(Exception):
-    """The outbox has reached its limit."""
+    """Too many scans wait for the broker, or too many webhooks do and the scan would add one."""
 
 
 class KeyReused(Exception):

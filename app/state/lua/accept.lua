@@ -18,6 +18,10 @@ end
 if redis.call('XLEN', keys.outbox) >= args.outbox_max then
   return 'outbox full'
 end
+-- An accepted scan always gets its webhook, so this is the only bound on the webhooks that wait for the broker.
+if record.callback_url and redis.call('XLEN', WEBHOOKS) >= args.outbox_max then
+  return 'outbox full'
+end
 local now = now_ms()
 record.created_at, record.updated_at = now, now
 set_fields(task, record)

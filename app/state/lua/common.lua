@@ -3,9 +3,7 @@ local keys, args = unpack(cjson.decode(ARGV[1]))
 local payload = ARGV[2]
 
 local CHANNEL = 'task-changes'
-
--- Beyond this length the oldest waiting webhooks are dropped, so that they cannot use up the memory for scans.
-local WEBHOOKS_MAX = 10000
+local WEBHOOKS = 'webhooks'
 
 -- An unfinished scan's record outlives its ttl by this time, in which the API fails the scan (app/api/resumer.py).
 local GRACE_SECONDS = 600
@@ -68,8 +66,8 @@ local function change(task, fields, ttl)
   redis.call('PUBLISH', CHANNEL, r[1] .. ' ' .. r[2] .. ' ' .. r[3] .. ' ' .. document)
   if r[11] and (fields.status == 'completed' or fields.status == 'failed') then
     -- A reopened scan ends again, so the attempt is part of the webhook's id.
-    redis.call('XADD', 'webhooks', 'MAXLEN', '~', WEBHOOKS_MAX, '*', 'id', r[1] .. '-' .. r[13], 'task_id', r[1],
-      'user_id', r[12], 'url', r[11], 'document', document)
+    redis.call('XADD', WEBHOOKS, '*', 'id', r[1] .. '-' .. r[13], 'task_id', r[1], 'user_id', r[12], 'url', r[11],
+      'document', document)
   end
 end
 
