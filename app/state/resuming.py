@@ -18,7 +18,7 @@ SEARCH_LOCK = "lost-scans-search"
 """This key exists while no new search for lost messages may start."""
 
 MAX_RESUMPTIONS = 3
-"""The limit for one scan. It bounds the duplicates if a message only seems to be lost."""
+"""The limit for an unfinished scan. It bounds the duplicates if a message only seems to be lost."""
 
 
 class ResumeResult(StrEnum):
@@ -28,7 +28,7 @@ class ResumeResult(StrEnum):
     MOVED = "moved"
     """The scan's message has shown up since."""
     EXHAUSTED = "exhausted"
-    """The scan was already resumed ``MAX_RESUMPTIONS`` times."""
+    """The scan is unfinished, and was already resumed ``MAX_RESUMPTIONS`` times."""
 
 
 class ScanMessage(NamedTuple):

@@ -12,6 +12,7 @@ from app.state.ending import EndingStore
 from app.state.record import (
     NEXT_TURN,
     OUTBOX,
+    REWARD_PENDING,
     WEBHOOKS,
     WORKER_STEPS,
     Reason,
@@ -21,12 +22,13 @@ from app.state.record import (
     worker_heartbeat_key,
 )
 from app.state.reopening import ReopeningStore, ReopenResult
-from app.state.resuming import ResumeResult, ResumingStore, ScanMessage
-from app.state.scans import NewScan, ScanStore
+from app.state.resuming import MAX_RESUMPTIONS, ResumeResult, ResumingStore, ScanMessage
+from app.state.scans import NewScan, OutboxFull, ScanStore
 from app.state.steps import Lease, LeaseResult, StepStore
 
 TTL_SECONDS = 3600
 INPUT_SECONDS = 50 * 60
+OUTBOX_MAX_ENTRIES = 9
 FIRST, SECOND, *_ = WORKER_STEPS
 NOTICE = {"code": "model_unavailable"}
 
@@ -41,9 +43,9 @@ class Stores:
         self.endings = EndingStore(self.redis, ttl_seconds=TTL_SECONDS)
         self.reopening = ReopeningStore(self.redis, ttl_seconds=TTL_SECONDS)
 
-    def accept(self, *, interruptions=0, **picture):
+    def accept(self, *, interruptions=0, callback_url="https://example.com", **picture):
         """Returns a new scan that has left the outbox."""
-        scan = NewScan(user="u1", digest="d", callback_url="https://example.com", **(picture or {"photo": b"jpeg"}))
+        scan = NewScan(user="u1", digest="d", callback_url=callback_url, **(picture or {"photo": b"jpeg"}))
         task_id = asyncio.run(self._accept(scan))
         self.redis.delete(OUTBOX)
         for _ in range(interruptions):
@@ -52,7 +54,7 @@ class Stores:
 
     async def _accept(self, scan):
         async with redis.asyncio.Redis(**self._address) as client:
-            store = ScanStore(client, ttl_seconds=TTL_SECONDS, outbox_max_entries=9)
+            store = ScanStore(client, ttl_seconds=TTL_SECONDS, outbox_max_entries=OUTBOX_MAX_ENTRIES)
             return await store.accept(str(uuid.uuid4()), scan)
 
     def begin(self, task_id, step=FIRST):
@@ -246,6 +248,36 @@ def test_waiting_scan_fails_when_its_fourth_message_is_lost(stores):
     for _ in range(4):
         stores.search()
     assert (stores.read(task_id).status, stores.redis.xlen(OUTBOX)) == ("failed", 0)
+
+
+def test_pending_reward_is_resumed_however_often_its_message_is_lost(stores):
+    task_id = stores.accept()
+    for step in WORKER_STEPS:
+        stores.steps.finish(stores.begin(task_id, step), {}, [])
+    stores.redis.hset(task_key(task_id), mapping={"status": "completed", "reward": json.dumps(REWARD_PENDING)})
+    for _ in range(MAX_RESUMPTIONS + 2):
+        stores.search()
+        assert stores.redis.xlen(OUTBOX) == 1
+
+
+def test_ending_scan_displaces_no_waiting_webhook(stores):
+    task_id = stores.accept()
+    with stores.redis.pipeline(transaction=False) as pipeline:
+        for number in range(11_000):
+            pipeline.xadd(WEBHOOKS, {"id": number})
+        pipeline.execute()
+    stores.endings.fail(task_id, Reason.WAITED_TOO_LONG)
+    assert stores.redis.xlen(WEBHOOKS) == 11_001
+
+
+def test_scan_with_a_callback_is_refused_while_too_many_webhooks_wait(stores):
+    for _ in range(OUTBOX_MAX_ENTRIES):
+        stores.endings.fail(stores.accept(), Reason.WAITED_TOO_LONG)
+    with pytest.raises(OutboxFull):
+        stores.accept()
+    stores.accept(callback_url=None)
+    stores.redis.xtrim(WEBHOOKS, OUTBOX_MAX_ENTRIES - 1, approximate=False)
+    stores.accept()
 
 
 @pytest.mark.parametrize(("interruptions", "code"), [(0, "waited_too_long"), (1, "model_unavailable")])
