@@ -19,6 +19,7 @@ from app.steps.picture import picture_url
 from app.steps.prompts import ANSWER_INSTRUCTION, VISION_INSTRUCTION, describe_advice
 from app.steps.result import (
     advice_for_vision_output,
+    answer_in_emergency,
     answer_without_rule,
     apply_rule,
     find_insufficiencies,
@@ -84,6 +85,8 @@ def write_answer(scan_id: str, inputs: StepInput) -> StepOutcome:
     guesses = other_guesses(seen, advice, language)
     if advice.rule is None:
         wording = answer_without_rule(seen, guesses, language)
+    elif advice.emergency:
+        wording = answer_in_emergency(seen, advice.rule, language)
     else:
         wording = _generate_answer(advice, find_insufficiencies(seen, advice.rule, language), seen, inputs)
     result = {**seen, **advice.model_dump(), **wording, "guesses": guesses, "language": language}

@@ -27,6 +27,10 @@ _NO_WASTE = Text(
     "이 사진에는 버릴 물건이 없는 것 같아요. 버리려는 물건 하나가 크게 보이도록 다시 찍어 주세요.",
     "This photo does not seem to show any waste. Take a close photo of the one thing that you want to dispose of.",
 )
+_SAFETY_FIRST = Text(
+    "불이 나거나 가스가 새고 있을 수 있어요. 안전 수칙을 먼저 따르고, 위험이 지나간 뒤에 버려 주세요.",
+    "There may be a fire or a gas leak. Follow the safety steps first, and dispose of it only when that is safe.",
+)
 _MIN_PROBABILITY = 0.02
 
 
@@ -75,6 +79,11 @@ def other_guesses(seen: Mapping[str, Any], advice: Advice, language: Language) -
         for guess in seen.get("guesses", ())
         if guess["item"] in ITEMS and guess["item"] != advice.item and guess["probability"] >= _MIN_PROBABILITY
     ]
+
+
+def answer_in_emergency(seen: Mapping[str, Any], rule: str, language: Language) -> dict[str, Any]:
+    """Returns the wording for an emergency. The model is not asked, because it could contradict the safety steps."""
+    return {"insufficiencies": find_insufficiencies(seen, rule, language), "answer": _SAFETY_FIRST.to(language)}
 
 
 def answer_without_rule(seen: Mapping[str, Any], guesses: list[dict[str, Any]], language: Language) -> dict[str, Any]:

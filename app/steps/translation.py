@@ -11,7 +11,13 @@ from app.domain.builtin_reply import write_builtin_reply
 from app.domain.languages import Language, get_stored_language
 from app.rules.advice import Advice, summarize_item
 from app.rules.catalogue import ITEMS, RULES
-from app.steps.result import advice_for_vision_output, answer_without_rule, find_insufficiencies, other_guesses
+from app.steps.result import (
+    advice_for_vision_output,
+    answer_in_emergency,
+    answer_without_rule,
+    find_insufficiencies,
+    other_guesses,
+)
 
 
 def translate_result(
@@ -41,6 +47,9 @@ def _compose_texts(seen: Mapping[str, Any], language: Language) -> dict[str, lis
     advice = advice_for_vision_output(seen, language)
     if advice.rule is None:
         wording = answer_without_rule(seen, other_guesses(seen, advice, language), language)
+        answers, insufficiencies = [wording["answer"]], wording["insufficiencies"]
+    elif advice.emergency:
+        wording = answer_in_emergency(seen, advice.rule, language)
         answers, insufficiencies = [wording["answer"]], wording["insufficiencies"]
     else:
         answers = _list_builtin_replies(advice, advice.rule, language)

@@ -20,6 +20,7 @@ from app.rules.item_search.phrases import PHRASES
 from app.state.record import Step
 from app.steps.chain import classify_photo, look_up_rule, write_answer
 from app.steps.forms import DisposalAnswer, WasteClassification
+from app.steps.translation import translate_result
 from tests.common.advice import advice_for_item
 from tests.common.app.fakes import STEP_INPUT, FakeModel, run_with_model
 
@@ -307,6 +308,16 @@ def test_safety_steps_come_first_in_the_early_and_the_final_advice():
     assert steps == advice_for_item("toaster", "en").disposal_steps
     assert (scan.partial_result["emergency"], scan.partial_result["safety_steps"]) == (True, [notice])
     assert scan.partial_result.items() <= scan.result.items()
+
+
+@pytest.mark.parametrize(("rule", "name"), [(APPLIANCES, "smoking toaster"), (BATTERIES, "연기 나는 보조배터리")])
+def test_model_cannot_contradict_the_safety_steps_of_an_emergency(rule, name):
+    reply = {"insufficiencies": ["Pour water on it."], "user_answer": "It is safe to carry it to the bin."}
+    korean, english = (Scan(rule, name, reply=reply, language=language) for language in ("ko", "en"))
+    assert "Follow the safety steps first" in english.result["answer"]
+    assert "Pour water on it." not in english.result["insufficiencies"]
+    assert not english.reward.may_earn
+    assert translate_result(korean.result, [], "en") == english.result | {"untranslated": []}
 
 
 def test_leaking_cell_gets_other_steps_but_still_goes_in_its_bin():
