@@ -124,7 +124,8 @@ def _error_to_refusal(error: Exception) -> RequestRefused:
             return RequestRefused(grpc.StatusCode.INVALID_ARGUMENT, "the task has been decided for another user")
         case DataError() | IntegrityError():
             # A retry will not fix this, although the caller may still retry.
-            logger.error("a decision cannot be stored", exc_info=error)
+            # Log only the error's class, because its text quotes the row and the statement's values.
+            logger.error("a decision cannot be stored: %s", type(error.orig).__name__)
             return RequestRefused(grpc.StatusCode.INTERNAL, "the decision cannot be stored")
         case _:
             # Log the driver's message, because SQLAlchemy's contains the statement and its values.

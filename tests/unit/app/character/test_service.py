@@ -13,6 +13,7 @@ import grpc
 import pytest
 from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 from prometheus_client import REGISTRY
+from psycopg.errors import CheckViolation
 from sqlalchemy.exc import IntegrityError, InternalError, OperationalError, TimeoutError
 
 from app.character import character_pb2, character_pb2_grpc
@@ -218,6 +219,15 @@ def test_database_outage_is_logged_without_user_data(service: Service, caplog: p
     with pytest.raises(CharacterUnavailable):
         service.ask()
     assert str(LOST) in caplog.text
+    assert "minji" not in caplog.text
+
+
+def test_rejected_row_is_logged_without_user_data(service: Service, caplog: pytest.LogCaptureFixture) -> None:
+    violation = CheckViolation("Failing row contains (minji)")
+    service.decisions.answer = IntegrityError("INSERT", {"user_id": "minji"}, violation)
+    with pytest.raises(CharacterUnavailable):
+        service.ask()
+    assert "CheckViolation" in caplog.text
     assert "minji" not in caplog.text
 
 
