@@ -13,12 +13,7 @@ UNTAGGED = ecr.LifecyclePolicySelectionArgs(
     count_unit="days",
     count_number=7,
 )
-OLD = ecr.LifecyclePolicySelectionArgs(
-    tag_status=ecr.LifecyclePolicyTagStatus.ANY,
-    count_type=ecr.LifecyclePolicyCountType.IMAGE_COUNT_MORE_THAN,
-    count_number=200,
-)
-"""Keeps far more releases than any rollback needs, so that no image expires while a pod may still pull it."""
+"""Tagged images never expire, because ECR cannot tell which of them a stack still runs."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -44,17 +39,18 @@ class Registry(pulumi.ComponentResource):
             tags=TAGS,
             opts=pulumi.ResourceOptions(parent=self, protect=args.protect or None),
         )
-        rules = [expires(1, "pushes that were cut off", UNTAGGED), expires(2, "releases that are long over", OLD)]
+        rule = ecr.LifecyclePolicyRuleArgs(
+            rule_priority=1,
+            description="pushes that were cut off",
+            selection=UNTAGGED,
+            action=ecr.LifecyclePolicyActionArgs(type=ecr.LifecyclePolicyActionType.EXPIRE),
+        )
         ecr.LifecyclePolicy(
             name,
             repository=repository.name,
-            policy=ecr.LifecyclePolicyDocumentArgs(rules=rules),
-            opts=pulumi.ResourceOptions(parent=self),
+            policy=ecr.LifecyclePolicyDocumentArgs(rules=[rule]),
+            # A repository has one policy, so deleting the old resource last would remove the new policy.
+            opts=pulumi.ResourceOptions(parent=self, delete_before_replace=True),
         )
         self.url = repository.repository_url
         self.register_outputs({"url": self.url})
-
-
-def expires(priority: int, description: str, images: ecr.LifecyclePolicySelectionArgs) -> ecr.LifecyclePolicyRuleArgs:
-    action = ecr.LifecyclePolicyActionArgs(type=ecr.LifecyclePolicyActionType.EXPIRE)
-    return ecr.LifecyclePolicyRuleArgs(rule_priority=priority, description=description, selection=images, action=action)

@@ -259,12 +259,10 @@ def test_docs_explain_deleting_nonempty_ecr_repository() -> None:
     assert "aws ecr delete-repository --repository-name eco2-app --force" in section
 
 
-def test_ecr_lifecycle_expires_old_images(prod: Recording) -> None:
-    untagged, old = prod.one_of_aws("LifecyclePolicy").inputs["policy"]["rules"]
-    assert untagged["selection"]["tagStatus"] == "untagged"
-    assert old["selection"]["countType"] == "imageCountMoreThan", "expiry by age could delete the running image"
-    assert old["selection"]["countNumber"] >= 100
-    assert untagged["rulePriority"] < old["rulePriority"]
+def test_ecr_lifecycle_expires_no_image_that_a_stack_may_run(prod: Recording) -> None:
+    policy = prod.one_of_aws("LifecyclePolicy")
+    assert [rule["selection"]["tagStatus"] for rule in policy.inputs["policy"]["rules"]] == ["untagged"]
+    assert policy.deleted_first, "a replacement would leave the repository without a policy"
 
 
 @pytest.mark.parametrize("step", ["ROTATE", "SET"])
