@@ -13,7 +13,7 @@ from eco2._cli.preview.differences import format_value, get_value_at_path
 from eco2._engine.events import Json
 
 NETWORK_POLICY = "networking.k8s.io/NetworkPolicy"
-_NAMESPACE_LABEL = "kubernetes.io/metadata.name"
+NAMESPACE_LABEL = "kubernetes.io/metadata.name"
 _EVERYTHING = ("anywhere", "any address", "all ports", "all pods in all namespaces", ".*", "")
 _STATIC_LOCATION = re.compile(r'location "([^"]+)" \{\s+alias "(?:/srv/files)?([^"]+)"')
 _STATEMENT_KEYS = {"Sid", "Effect", "Action", "Resource", "Principal", "Condition"}
@@ -96,7 +96,7 @@ def _format_peer(peer: Any) -> str:
     namespaces = get_value_at_path(peer, "namespaceSelector")
     if namespaces is None:
         return pods
-    return f"{pods} in {_format_selector(namespaces).removeprefix(f'{_NAMESPACE_LABEL}=') or 'all namespaces'}"
+    return f"{pods} in {_format_selector(namespaces).removeprefix(f'{NAMESPACE_LABEL}=') or 'all namespaces'}"
 
 
 def format_pods(selector: Any) -> str:

@@ -19,6 +19,7 @@ from eco2._cli.preview import (
     restarts,
     routine,
     safeguards,
+    selectors,
     summaries,
     workers,
 )
@@ -130,7 +131,9 @@ def _add_whole_resource(report: Report, step: Step, title: str, stack: list[Step
     else:
         is_routine = bool(usual_access) or routine.is_routine_creation(step, stack)
     programs = summaries.describe_programs(report, step)
-    if is_routine and not (step.kind == NETWORK_POLICY and workers.removes_access(report, step, stack)):
+    if selected := selectors.describe_existing_selectors(step, stack):
+        report.add(Section.ACCESS, title, selected + programs)
+    elif is_routine and not (step.kind == NETWORK_POLICY and workers.removes_access(report, step, stack)):
         report.add(Section.OTHER, title, programs + (usual_access or summaries.describe_routine_creation(report, step)))
     else:
         values = [] if step.old else report.format_changes(list_added_values(step))

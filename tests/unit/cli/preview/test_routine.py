@@ -152,6 +152,45 @@ def test_budget_and_autoscaler_are_routine_only_for_applications(owner: str, exp
     assert is_ok(WEB, CACHE, scaler) == expected
 
 
+WEB_PODS = {"podSelector": {"matchLabels": {"app": "web"}}}
+IN_SHOP = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "shop"}}}
+IN_MAIL = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "mail"}}}
+
+
+@pytest.mark.parametrize(
+    ("kind", "namespace", "spec", "is_selected"),
+    [
+        (SERVICE, "shop", {"selector": {"app": "web"}}, True),
+        (SERVICE, "shop", {"selector": {"app": "web", "tier": "front"}}, False),
+        (SERVICE, "shop", {"type": "ExternalName"}, False),
+        (SERVICE, "mail", {"selector": {"app": "web"}}, False),
+        (NETWORK, "shop", WEB_PODS, True),
+        (NETWORK, "shop", {"podSelector": {"matchExpressions": [{"key": "app", "operator": "Exists"}]}}, True),
+        (NETWORK, "shop", {"podSelector": {}}, False),
+        (NETWORK, "shop", {"egress": [{"to": [WEB_PODS]}]}, True),
+        (NETWORK, "mail", {"ingress": [{"from": [WEB_PODS]}]}, False),
+        (NETWORK, "mail", {"ingress": [{"from": [WEB_PODS | IN_SHOP]}]}, True),
+        (NETWORK, "mail", {"ingress": [{"from": [WEB_PODS | IN_MAIL]}]}, False),
+        (NETWORK, "mail", {"ingress": [{"from": [WEB_PODS | {"namespaceSelector": {}}]}]}, True),
+    ],
+)
+def test_new_application_needs_a_review_if_an_existing_selector_matches(
+    kind: str, namespace: str, spec: dict[str, Any], is_selected: bool
+) -> None:
+    existing = same(kind, {"metadata": {"namespace": namespace}, "spec": spec}, "web")
+    text = report_of(existing, step("create", DEPLOYMENT, new=workload(), name="copy")).text()
+    assert text.startswith("Review carefully" if is_selected else "OK")
+    assert (f"its pods match a selector of {existing.title}" in text) == is_selected
+
+
+def test_new_application_may_match_its_own_service_or_its_components_policy() -> None:
+    new = step("create", DEPLOYMENT, new=workload())
+    policy = same(NETWORK, {"spec": WEB_PODS}, "web")
+    assert is_ok(step("create", SERVICE, new=nest("spec.selector", {"app": "web"})), new)
+    assert is_ok(*below(CELERY_APP, policy, new))
+    assert not is_ok(*below(CELERY_APP, policy), new)
+
+
 @pytest.mark.parametrize(("label", "expected"), [("team", True), ("database-client", False)])
 def test_pod_label_is_routine_unless_a_selector_reads_it(label: str, expected: bool) -> None:
     peers = [{"from": [{"podSelector": {"matchLabels": {"database-client": "yes"}}}]}]
