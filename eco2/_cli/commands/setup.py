@@ -1,8 +1,9 @@
 """Prepare a stack's settings and images for `pulumi up`.
 
 Setup ties the stack to the current kube context, or to the one in --set kubernetes:context=NAME. Later commands use
-that context, whichever is current. Setup inspects its cluster, and asks for what it cannot detect. On kind, k3d,
-minikube and Docker Desktop, it uses the built-in model and loads the images into the nodes, so you need no registry.
+that context, whichever is current. Setup asks you to rename a context whose name other clusters have, such as default.
+It inspects the cluster, and asks for what it cannot detect. On kind, k3d, minikube and Docker Desktop, it uses the
+built-in model and loads the images into the nodes, so you need no registry.
 
 Setup shows its plan and asks before it writes. It generates passwords, pins the operators' manifests and the images,
 and records your choices in `policies/<stack>.json`. It creates no Kubernetes objects, and never replaces a secret or a

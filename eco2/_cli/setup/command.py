@@ -59,7 +59,7 @@ def run_setup(stack: Stack, options: SetupOptions, prompter: Prompter) -> int:
     plan_option_settings(plan, options)
     plan.expect_architectures(options.architecture)
     cluster = connect_to_cluster(plan.stack)
-    context_warnings = plan_context(plan, cluster)
+    context_findings = plan_context(plan, cluster)
     apply_fixes(plan, cluster, checks.CLUSTER_CHECKS)
     Questions(plan, options, prompter, is_local=detect_local_cluster(cluster) is not None).ask_questions()
     builds = _plan_builds(plan, cluster, options, prompter)
@@ -72,9 +72,9 @@ def run_setup(stack: Stack, options: SetupOptions, prompter: Prompter) -> int:
     for build in builds:
         plan.values.pop(build.key, None)
     findings, awaited = _remaining_findings(plan.stack, cluster, builds)
+    findings += [*context_findings, *broker_warnings]
     say("\nThese checks include the changes that setup proposes:")
-    shown = (*findings, *context_warnings, *broker_warnings)
-    say("\n".join([*(finding.format_line(stack.name) for finding in shown), ""]))
+    say("\n".join([*(finding.format_line(stack.name) for finding in findings), ""]))
     policies.update_from_plan(plan, cluster, [build.reference for build in builds])
     steps = _describe_steps(plan, policies, builds)
     say("\n".join(steps) if steps else f"No changes are needed in {stack.file.name}.")

@@ -1,6 +1,6 @@
 """Ties a stack to the kube context of its cluster, so that kubectl's current context no longer matters."""
 
-from eco2._cli.findings import Finding, set_command, warning_finding
+from eco2._cli.findings import Finding, failed_finding, warning_finding
 from eco2._cli.setup.plan import SetupPlan
 from eco2._engine.kubectl import ClusterClient
 
@@ -11,7 +11,7 @@ _COMMON_NAMES = ("default", "kubernetes-admin@kubernetes", "kubernetes-admin@clu
 
 
 def plan_context(plan: SetupPlan, cluster: ClusterClient) -> list[Finding]:
-    """Plans the setting, unless the stack already selects its cluster. Returns the warnings."""
+    """Plans the setting, unless the stack already selects its cluster. Returns the problems."""
     stack = plan.stack
     selects_cluster = stack.has_setting("kubernetes:kubeconfig") or stack.has_setting("kubernetes:cluster")
     if selects_cluster or stack.is_chosen(_KEY) or stack.has_setting(_KEY):
@@ -28,7 +28,6 @@ def plan_context(plan: SetupPlan, cluster: ClusterClient) -> list[Finding]:
         return []
     text = (
         f"Other clusters also name their context {context}. With the kubeconfig of one of them, `pulumi destroy` would "
-        "delete objects there. Give this context a unique name, and use that for the stack."
+        "delete objects there. Give this context a unique name."
     )
-    rename = f"kubectl config rename-context {context} NAME"
-    return [warning_finding(_SUBJECT, text, command=f"{rename} && {set_command(stack.name, _KEY, 'NAME')}")]
+    return [failed_finding(_SUBJECT, text, command=f"kubectl config rename-context {context} NAME")]

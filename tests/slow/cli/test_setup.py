@@ -43,13 +43,18 @@ def test_dev_setup_is_complete_and_idempotent(user: User, pulumi: Any, capsys: p
     assert (user.files(), len(user.built)) == (before, 2)
 
 
-@pytest.mark.parametrize(("name", "is_common"), [("mine", False), ("default", True)])
-def test_setup_ties_the_stack_to_the_context(
-    user: User, capsys: pytest.CaptureFixture[str], name: str, is_common: bool
-) -> None:
+def test_setup_refuses_a_context_name_that_other_clusters_have(user: User, capsys: pytest.CaptureFixture[str]) -> None:
+    user.cluster.current_context = "default"
+    before = user.files()
+    assert user.setup(DEV) == 1
+    assert "Run: kubectl config rename-context default NAME" in capsys.readouterr().out
+    assert user.files() == before
+
+
+@pytest.mark.parametrize(("name", "option"), [("mine", ""), ("default", "--set kubernetes:context=default")])
+def test_setup_ties_the_stack_to_the_context(user: User, name: str, option: str) -> None:
     user.cluster.current_context = name
-    assert user.setup(DEV) == 0
-    assert ("kubectl config rename-context" in capsys.readouterr().out) == is_common
+    assert user.setup(f"{DEV} {option}") == 0
     user.cluster.current_context = "other"
     assert user.setup(DEV) == 0
     assert user.config()["kubernetes:context"] == name
