@@ -11,7 +11,8 @@ about 4 MiB or 4,000 dead letters, list and show stop reading at the limit, and 
 
 The exit code is 2 if a dead letter cannot be sent, or if another client holds some and the result may be incomplete.
 
-Without --stack, it uses this folder's lab if it is running, and otherwise kubectl's current context.
+Without --stack, it uses this folder's running lab, or else the stack dev if that is tied to a cluster, or else
+kubectl's current context.
 """
 
 from argparse import ArgumentParser, Namespace

@@ -3,14 +3,16 @@
 import os
 from argparse import Namespace
 
+from eco2._base.console import say_to_stderr
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout, read_environment
 from eco2._cli.dead_letters.apps import list_workers, run_in_app
 from eco2._cli.dead_letters.options import check_options, warn_about_unknown_reason
 from eco2._cli.dead_letters.vhost_actions import run_in_vhost
 from eco2._cli.dead_letters.vhosts import choose_vhost, list_vhosts
-from eco2._cli.stack import Stack
+from eco2._cli.stack import Stack, load_stack_offline
 from eco2._cli.target import format_command, open_stack
+from eco2._engine.clusters import SETTINGS
 from eco2._engine.kubectl import ClusterClient, Object, namespaced_name
 
 
@@ -33,14 +35,26 @@ def run_action(checkout: Checkout, arguments: Namespace) -> int:
 
 
 def _open_cluster(checkout: Checkout, stack_name: str | None) -> tuple[ClusterClient, Stack | None]:
-    if stack_name is None:
-        if checkout.environment.exists():
-            os.environ.update(read_environment(checkout))
+    if stack_name is None and checkout.environment.exists():
+        os.environ.update(read_environment(checkout))
+        return ClusterClient(), None
+    if not (stack_name := stack_name or _find_default_stack(checkout)):
         return ClusterClient(), None
     stack = open_stack(checkout, stack_name, prefers_lab=False)
     if not stack.is_deployed:
         raise CliError(f"The stack {stack_name} is not deployed. Run: {format_command('deploy', stack)}")
     return stack.cluster(), stack
+
+
+def _find_default_stack(checkout: Checkout) -> str | None:
+    """Returns dev if it is tied to a cluster. The other commands use that stack, whichever context is current."""
+    if not any((folder / "Pulumi.yaml").is_file() for folder in (checkout.folder, *checkout.folder.parents)):
+        return None
+    stack = load_stack_offline(checkout.folder, "dev")
+    if not any(stack.has_setting(f"kubernetes:{key}") for key in SETTINGS):
+        return None
+    say_to_stderr("Using the stack dev. For another stack, add --stack NAME.")
+    return stack.name
 
 
 def _list_objects(cluster: ClusterClient, stack: Stack | None, kind: str, resource: str) -> list[Object]:

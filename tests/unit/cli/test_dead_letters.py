@@ -122,6 +122,22 @@ def test_local_lab_overrides_current_context(eco2) -> None:
     assert eco2.called.startswith("lab exec --namespace=staging ")
 
 
+@pytest.mark.parametrize("is_tied", [True, False])
+def test_tied_dev_stack_overrides_current_context(eco2, is_tied) -> None:
+    settings = {"kubernetes:context": "dev-cluster"} if is_tied else {}
+    (eco2.folder / "Pulumi.yaml").write_text("name: shop")
+    (eco2.folder / "Pulumi.dev.yaml").write_text(json.dumps({"config": settings}))
+    (eco2.folder / "pulumi").write_text("#!/bin/sh\necho 'error: no stack named dev found' >&2; exit 1")
+    (eco2.folder / "pulumi").chmod(0o755)
+    if is_tied:
+        with pytest.raises(CliError, match="There is no stack dev"):
+            eco2("discard --all --yes", SHOP)
+        assert not (eco2.folder / "called").exists()
+    else:
+        assert eco2("discard --all --yes", SHOP) == 0
+        assert eco2.called.startswith("own exec --namespace=shop ")
+
+
 @pytest.mark.parametrize(
     ("typed", "deployments", "message"),
     [
