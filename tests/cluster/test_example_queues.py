@@ -117,8 +117,9 @@ def test_broker_that_was_filled_by_hand_is_adopted_with_its_messages(shop: Shop,
     wait_for("the message count", lambda: management.get("/api/queues/%2F/주문%2Fnew").json().get("messages") == 1)
     state = in_lab(shop, "pulumi stack export --show-secrets")
     assert "x-max-priority" in state
-    for user in json.loads((shop.folder / "stacks" / "definitions.json").read_bytes())["users"]:
-        assert user["password_hash"] not in state + shop.output
+    exported = (shop.folder / "stacks" / "definitions.json").read_text()
+    for user in management.get("/api/definitions").json()["users"]:
+        assert user["password_hash"] not in exported + state + shop.output
     assert "legacy leaves out" in in_lab(shop, "pulumi preview --refresh --expect-no-changes")
 
 

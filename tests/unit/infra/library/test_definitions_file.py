@@ -1,6 +1,7 @@
 """Tests how Vhost.from_definitions reads exports and hand-written files."""
 
 import json
+import subprocess
 from pathlib import Path
 
 import pulumi
@@ -10,7 +11,9 @@ from eco2 import Cluster, RabbitMQ, Vhost
 from eco2._routing.files import LARGEST_MIB
 from infra.library.engine.errors import SettingsError
 from infra.library.rabbitmq.definitions_file import read_definitions
+from tests.common.clients import ROOT
 from tests.common.infra.definitions_file import SAMPLE, TEXT, file, read
+from tests.common.manual import commands_in
 from tests.common.policies.pack import as_stack
 from tests.common.policies.topologies import analyze
 from tests.common.recording import Recording, record
@@ -46,6 +49,26 @@ def test_only_the_topology_is_declared_and_one_warning_names_the_rest(file: Path
     assert "have integer arguments" in integers
     assert omissions == f"a leaves out these parts of {file}: users (1); shovel parameters (1)."
     assert SECRET not in str(stack.resources)
+
+
+def test_documented_export_writes_the_topology_and_no_password(file: Path) -> None:
+    document = json.loads(TEXT) | {
+        "permissions": [{"user": "legacy", "vhost": "/", "configure": "", "write": "", "read": ""}],
+        "parameters": [{"component": "shovel", "name": "a", "value": {"src-uri": f"amqp://a:{SECRET}@host"}}],
+        "global_parameters": [{"name": "schema_definition_sync_upstream", "value": {"password": SECRET}}],
+    }
+    guide = (ROOT / "docs" / "how-to" / "queues.md").read_text()
+    [command] = (command for command in commands_in(guide) if "export_definitions" in command)
+    (file.parent / "stacks").mkdir()
+
+    script = f"kubectl() {{ cat; }}; {command}"
+    subprocess.run(["sh", "-c", script], input=json.dumps(document), text=True, cwd=file.parent, check=True)
+
+    exported = (file.parent / "stacks" / "definitions.json").read_text()
+    assert SECRET not in exported
+    stack = adopt(file, json.loads(exported))
+    for section, kind in SECTIONS.items():
+        assert len(stack.of_kind(kind)) == len(document[section])
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-be"])
