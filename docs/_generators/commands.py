@@ -5,7 +5,7 @@ It does not use argparse's formatter, whose output depends on the Python version
 
 import re
 from argparse import REMAINDER, SUPPRESS, Action, ArgumentParser, _SubParsersAction
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
 from eco2._cli.main import GROUPS, parser
@@ -45,19 +45,29 @@ def _subcommands(command: ArgumentParser) -> dict[str, ArgumentParser]:
     return next((dict(action.choices) for action in command._actions if isinstance(action, _SubParsersAction)), {})
 
 
-def _command_section(name: str, command: ArgumentParser, level: int) -> Iterator[str]:
+def _command_section(
+    name: str, command: ArgumentParser, level: int, listed: Collection[tuple[str, str]] = ()
+) -> Iterator[str]:
+    """The options that all subcommands have are listed once, with their parent. ``listed`` has those rows."""
     yield f"{'#' * level} `{name}`"
     yield _escape_text(str(command.description).strip())
     if example := (command.epilog or "").removeprefix(f"example: {command.prog}").strip():
         yield f"Example: `{name} {example}`"
     positionals, options, *groups = command._action_groups
-    if rows := _option_rows([*positionals._group_actions, *options._group_actions]):
+    shared = _list_shared_rows(_subcommands(command).values())
+    own = _option_rows([*positionals._group_actions, *options._group_actions])
+    if rows := [row for row in (*own, *shared) if row not in listed]:
         yield _format_table("Argument", rows)
     for group in groups:
         yield f"**{str(group.title).capitalize()}.** {_escape_text(group.description or '')}".rstrip()
         yield _format_table("Argument", _option_rows(group._group_actions))
     for word, subcommand in _subcommands(command).items():
-        yield from _command_section(f"{name} {word}", subcommand, level + 1)
+        yield from _command_section(f"{name} {word}", subcommand, level + 1, shared)
+
+
+def _list_shared_rows(commands: Iterable[ArgumentParser]) -> list[tuple[str, str]]:
+    tables = [_option_rows(command._actions) for command in commands]
+    return [row for row in tables[0] if all(row in table for table in tables)] if tables else []
 
 
 def _option_rows(actions: Iterable[Action]) -> list[tuple[str, str]]:

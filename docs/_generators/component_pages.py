@@ -79,7 +79,6 @@ user. It refuses if a policy limits that queue's deliveries, because reading cou
 - A dead letter is deleted after the broker has confirmed its copy. If you interrupt the command, run it again. Its last
   messages may then arrive twice.
 - A dead letter stays if its queue is full, or if `to.NAME` does not lead to that queue alone. The exit code is then 2.
-  The command checks a `drop-head` queue for room before each batch, but other publishers can fill it in between.
 - During a memory or disk alarm, `retry` sends nothing and fails. The other actions work.
 
 ## Changes by hand

@@ -18,11 +18,17 @@ def test_page_does_not_depend_on_the_program_name_or_the_terminal(monkeypatch):
     assert commands.render_page() == expected
 
 
-@pytest.mark.parametrize("words", [*(name for names in GROUPS.values() for name in names), "dead-letters retry"])
+COMMANDS = [name for names in GROUPS.values() for name in names if name != "dead-letters"]
+
+
+@pytest.mark.parametrize("words", [*COMMANDS, "dead-letters list", "dead-letters retry"])
 def test_commands_page_lists_every_option(words, capsys):
     with pytest.raises(SystemExit):
         parser().parse_args([*words.split(), "--help"])
     options = set(re.findall(r"(?m)^  (--[\w-]+)(?:, | [A-Z{s]|  |$)", capsys.readouterr().out))
-    _, heading, rest = commands.render_page().partition(f"# `eco2 {words}`\n")
-    assert heading
-    assert set(re.findall(r"(?m)^\| (?:`|<code>)(--[\w-]+)", rest.partition("\n#")[0])) == options
+    listed = set()
+    for section in {words, words.split()[0]}:
+        _, heading, rest = commands.render_page().partition(f"# `eco2 {section}`\n")
+        assert heading
+        listed.update(re.findall(r"(?m)^\| (?:`|<code>)(--[\w-]+)", rest.partition("\n#")[0]))
+    assert listed == options
