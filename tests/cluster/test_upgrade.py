@@ -1,7 +1,8 @@
 """A running stack of a release is upgraded to the current code, with data and under load.
 
-The release runs its own program, components and app image. In dev, the same update moves RabbitMQ from 4.1 to 4.2.
-In prod, a second update moves it from 4.2 to 4.3, as the manual describes.
+The release runs its own program, components and app image. Prod is a project of the last release, whose user runs only
+the commands under "Before you upgrade" in the changelog. A second update moves its RabbitMQ from 4.2 to 4.3, as the
+manual describes. Dev starts from an early release, and the same update moves its RabbitMQ from 4.1 to 4.2.
 """
 
 import json
@@ -13,6 +14,7 @@ import time
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -20,6 +22,7 @@ import httpx
 import pytest
 
 from app import topology
+from app.api.version import VERSION
 from eco2._base.cache import Cache
 from eco2._base.paths import FOLDER, Checkout, get_cache_root, read_environment
 from infra.library.kubernetes.ownership import OWNER
@@ -32,25 +35,37 @@ from lab.clients.database import run_query
 from lab.clients.health import API
 from lab.clients.rewards import FLUSH_SECONDS, RewardRows
 from lab.clients.shell import Shell
+from lab.deploy.stack_file import find_lab_defaults
 from lab.kubernetes.cluster import LabCluster
 from lab.kubernetes.image_store import ImageStore
+from lab.kubernetes.nodes import NODE_RANGE, REGISTRY
 from lab.model.answers import VISION_SCHEMA
 from tests.cluster.brokers import assert_stream_replicates, connect_broker
-from tests.cluster.docs_reader import create_docs_reader
-from tests.cluster.environment import lab_stack
+from tests.cluster.new_user import (
+    LAB_FLAGS,
+    ManifestServer,
+    NewUser,
+    create_new_user,
+    empty_lab,
+    push_image,
+    shared_folder,
+)
 from tests.cluster.outages import Lab
 from tests.common.broker_series import require_next_broker
 from tests.common.clients import ROOT, ModelControl, Scans, wait_for
-from tests.common.releases import LAST_RELEASE, RELEASES
+from tests.common.package import build_wheel
+from tests.common.releases import RELEASES
 from tests.common.rewards import CAN, assert_all_granted_once, reward_of
+from tests.common.upgrade_steps import IN_PROJECT, Case, ReleasedTool, list_commands
 
-pytestmark = [pytest.mark.long, pytest.mark.every_stack, pytest.mark.timeout(2700)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(2700)]
 
-RELEASE_BY_STACK = {"dev": RELEASES[1], "prod": LAST_RELEASE}
-SERIES_BY_STACK = {"dev": ("4.1", "4.2"), "prod": ("4.2", "4.3")}
+EARLY_RELEASE = RELEASES[1]
 STORES = ("rabbitmq", "redis", "postgres")
-RESTARTS_BY_STACK = {"dev": STORES, "prod": ("redis",)}
-"""The stores that the update restarts. For prod, the changelog announces them under "Before you upgrade"."""
+ANNOUNCED_RESTARTS = ("redis",)
+"""The stores that restart according to "Before you upgrade"."""
+CASES = (*IN_PROJECT, Case.PRODUCTION, Case.DIRECT_CLIENTS, Case.PRIVATE_PICTURES)
+"""Prod's clients call it from the host without tokens, and only the lab's model knows their URLs."""
 USERS = 10
 """These users earn a reward before the update, and scan the same item again during it."""
 DEAD = topology.dead_letter_queue(topology.SCAN_TASKS[0].queue)
@@ -82,46 +97,68 @@ def load_image(stack: str, name: str, root: Path) -> str:
         return cluster.pinned_image(name)
 
 
+@contextmanager
+def connect_lab(shell: Shell) -> Iterator[Lab]:
+    url = f"http://{shell.get_cluster_ip('scan', API)}"
+    with httpx.Client(base_url=url, timeout=30) as http, connect_broker(shell) as broker:
+        yield Lab(shell, Scans(http), broker)
+
+
 @pytest.fixture
-def released_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pytestconfig: pytest.Config) -> Iterator[Lab]:
-    """Deploys the release in a new lab, which replaces the lab of the other tests."""
-    stack = pytestconfig.getoption("--stack")
+def early_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Lab]:
+    """Deploys an early release's dev in a new lab, which replaces the lab of the other tests."""
     monkeypatch.delenv(SERIES_VARIABLE, raising=False)
-    if stack == "prod":
-        require_next_broker()
-    folder = Path(shutil.copytree(RELEASE_BY_STACK[stack].root, tmp_path / "release"))
+    folder = Path(shutil.copytree(EARLY_RELEASE.root, tmp_path / "release"))
     (folder / ".venv").symlink_to(sys.prefix)
     monkeypatch.setenv(FOLDER, str(folder))
     run_lab("down")
     try:
-        run_lab("up", f"--stack={stack}", "--no-deploy")
-        image = load_image(stack, "app", RELEASE_BY_STACK[stack].root)
-        old_broker = [f"--set=rabbitmqImage={OLD_BROKER}"] if stack == "dev" else []
-        run_lab("up", f"--stack={stack}", f"--set=appImage={image}", *old_broker, PYTHONPATH=str(folder))
-        shell = Shell(read_environment())
-        with httpx.Client(base_url=shell.environment["API_URL"], timeout=30) as http, connect_broker(shell) as broker:
-            yield Lab(shell, Scans(http), broker)
+        run_lab("up", "--no-deploy")
+        image = load_image("dev", "app", EARLY_RELEASE.root)
+        run_lab("up", f"--set=appImage={image}", f"--set=rabbitmqImage={OLD_BROKER}", PYTHONPATH=str(folder))
+        with connect_lab(Shell(read_environment())) as lab:
+            yield lab
     finally:
         run_lab("down")
 
 
-def update(stack: str) -> None:
-    """Upgrades the stack. A folder without a project deploys the current program and stack file."""
-    (Checkout.locate_current().folder / "Pulumi.yaml").unlink()
-    run_lab("up", f"--stack={stack}")
+@pytest.fixture
+def user(monkeypatch: pytest.MonkeyPatch) -> Iterator[NewUser]:
+    """Provides a user of the last release, who has deployed its prod to a new lab as its manual describes."""
+    monkeypatch.delenv(SERIES_VARIABLE, raising=False)
+    require_next_broker()
+    with shared_folder() as folder, empty_lab(folder, "--stack=prod"), ManifestServer() as manifests:
+        current = create_new_user(folder, manifests)
+        package = ReleasedTool(folder / "released")
+        with current.profile.open("a") as profile:
+            profile.write(f"deactivate\n{package.exports} PULUMI_SKIP_CONFIRMATIONS=true\n")
+        user = replace(current, package=package)
+        images = user.image_flags("postgresOperator", "postgresCluster", "alertmanager")
+        answers = f"--issuer later --alerts none --set highAvailability=false --registry {REGISTRY}/own"
+        sizes = " ".join(f"--set {key}={value}" for key, value in find_lab_defaults({"config": {}}).items())
+        user.run_shell("eco2 init")
+        user.run_shell(f"echo any-model-key | eco2 setup --stack prod --yes {LAB_FLAGS} {answers} {images} {sizes}")
+        user.run_shell("pulumi up --skip-preview")
+        yield user
 
 
-def move_to_next_series(lab: Lab, folder: Path) -> None:
-    """Follows the manual, with a transient queue on each broker. The image has a digest, so it needs no setup."""
-    image = load_image("prod", NEXT_BROKER, ROOT)
+def run_commands(user: NewUser, *commands: str) -> None:
+    """Runs the commands, and confirms setup's plan as the user would on a terminal."""
+    for command in commands:
+        result = user.run_shell(f"{command} --yes" if command.startswith("eco2 setup") else command)
+        sys.stdout.write(f"{time.strftime('%X')} $ {command}\n{result.stdout[-5000:]}{result.stderr}")
+
+
+def move_to_next_series(lab: Lab, user: NewUser) -> None:
+    """Follows the manual, with a transient queue on each broker."""
+    load_image("prod", NEXT_BROKER, ROOT)
+    image = push_image(NEXT_BROKER)
     for number, node in enumerate(lab.broker.everywhere("nodes")):
         lab.broker.declare_transient_queue(f"transient-{number}", node=node["name"])
-    reader = create_docs_reader(lab_stack("prod"), folder)
     assert not disabled_feature_flags(lab.shell)
     assert sum(not (queue["durable"] or queue["exclusive"]) for queue in lab.broker.list_in_vhost("queues")) == 3
-    reader("pulumi config set eco2:rabbitmqImage IMAGE", IMAGE=image)
-    reader("pulumi up")
-    assert running_images(lab.shell, "rabbitmq", "rabbitmq") == {image}
+    run_commands(user, f"pulumi config set eco2:rabbitmqImage {image}", "eco2 setup --stack prod", "pulumi up")
+    assert running_images(lab.shell, "rabbitmq", "rabbitmq") == {user.settings("prod")["rabbitmqImage"]}
 
 
 @contextmanager
@@ -149,9 +186,9 @@ def object_uids(shell: Shell) -> set[tuple[str, str, str]]:
     return {(kind, metadata["name"], metadata["uid"]) for kind, metadata in found}
 
 
-def assert_data_is_protected(shell: Shell, stack: str) -> None:
+def assert_data_is_protected(shell: Shell, stack: str, exported_state: str) -> None:
     """Checks that objects from the release have received the current code's protections."""
-    state = json.loads(shell("pulumi", "stack", "export", f"--stack={stack}").stdout)["deployment"]["resources"]
+    state = json.loads(exported_state)["deployment"]["resources"]
 
     def read_option(kind: str, option: str) -> set[bool]:
         return {resource.get(option, False) for resource in state if resource["type"].endswith(f":{kind}")}
@@ -188,33 +225,24 @@ def failed_scans(lab: Lab, count: int) -> list[str]:
     return tasks
 
 
-def test_upgrade_under_load_keeps_stores_scans_and_rewards(
-    released_lab: Lab, pytestconfig: pytest.Config, tmp_path_factory: pytest.TempPathFactory
-) -> None:
-    stack = pytestconfig.getoption("--stack")
-    shell = released_lab.shell
-    scans = released_lab.scans
+@contextmanager
+def keeps_data_under_load(lab: Lab) -> Iterator[None]:
+    """Stores scans, rewards and dead letters, and sends scans during the block. Then checks that all of them remain."""
+    shell = lab.shell
+    scans = lab.scans
     rows = RewardRows(partial(run_query, shell), "user")
     rewarded = [scans.submit(PHOTO, rows.user_id_at(position)) for position in range(USERS)]
     assert_all_granted_once(scans, rows, rewarded, SCAN_TIMEOUT_SECONDS)
-    failed = failed_scans(released_lab, 3)
+    failed = failed_scans(lab, 3)
     states = {task: scans.status(task) for task in (*rewarded, *failed)}
     decided = rows.decided
     objects = object_uids(shell)
-    old_series = broker_series(released_lab)
 
-    with LoadGenerator(shell.environment["API_URL"], 1, rows.prefix).generate_load() as load:
-        with stores_restart_once(released_lab, *RESTARTS_BY_STACK[stack]):
-            update(stack)
-        if stack == "prod":
-            with stores_restart_once(released_lab, "rabbitmq"):
-                move_to_next_series(released_lab, tmp_path_factory.mktemp("reader"))
+    with LoadGenerator(str(scans.http.base_url), 1, rows.prefix).generate_load() as load:
+        yield
     sys.stdout.write(f"answers to POSTs during the update: {Counter(scan.fault or scan.status for scan in load)}\n")
 
-    assert (old_series, broker_series(released_lab)) == SERIES_BY_STACK[stack]
-    assert running_images(shell, "scan", API) == {load_image(stack, "app", ROOT)}
     assert objects - object_uids(shell) == set()
-    assert_data_is_protected(shell, stack)
     assert {task: {key: scans.status(task)[key] for key in state} for task, state in states.items()} == states
     assert decided.items() <= rows.decided.items()
 
@@ -231,10 +259,48 @@ def test_upgrade_under_load_keeps_stores_scans_and_rewards(
     time.sleep(FLUSH_SECONDS + 1)
     assert count_duplicate_rewards(rows) == 0
 
-    assert released_lab.messages_in(DEAD) == len(failed)
+    assert lab.messages_in(DEAD) == len(failed)
     requeue = ("python", "-m", "app.deadletters", "requeue", f"--queue={DEAD}", "--yes")
     shell.kubectl("exec", "deployment/reward-worker", "--namespace=scan", "--", *requeue)
     assert {scans.finish(task, SCAN_TIMEOUT_SECONDS)["status"] for task in failed} == {"completed"}
     wait_for("the feature flags of the new series", lambda: not disabled_feature_flags(shell), 120, every_seconds=5)
-    if stack == "prod":
-        assert_stream_replicates(shell, released_lab.broker)
+
+
+def test_early_release_upgrades_under_load(early_lab: Lab) -> None:
+    shell = early_lab.shell
+    assert broker_series(early_lab) == "4.1"
+
+    with keeps_data_under_load(early_lab), stores_restart_once(early_lab, *STORES):
+        # A folder without a project deploys the current program and stack file.
+        (Checkout.locate_current().folder / "Pulumi.yaml").unlink()
+        run_lab("up")
+
+    assert broker_series(early_lab) == "4.2"
+    assert running_images(shell, "scan", API) == {load_image("dev", "app", ROOT)}
+    assert_data_is_protected(shell, "dev", shell("pulumi", "stack", "export", "--stack=dev").stdout)
+
+
+@pytest.mark.prod
+def test_last_release_upgrades_under_load_by_the_changelog(user: NewUser, tmp_path: Path) -> None:
+    shell = user.shell
+    old_image = user.settings("prod")["appImage"]
+    values = {"URL": str(build_wheel(tmp_path)), "RANGES": str(NODE_RANGE), "HOSTS": "scan.example"}
+    commands = list_commands(CASES, STACK="prod", **values)
+    # The load starts with the first command that changes the cluster.
+    update = commands.index("pulumi up")
+    run_commands(user, *commands[:update])
+
+    with connect_lab(shell) as lab:
+        lab.wait_until_healthy()
+        assert (broker_series(lab), running_images(shell, "scan", API)) == ("4.2", {old_image})
+        with keeps_data_under_load(lab):
+            with stores_restart_once(lab, *ANNOUNCED_RESTARTS):
+                run_commands(user, *commands[update:])
+            with stores_restart_once(lab, "rabbitmq"):
+                move_to_next_series(lab, user)
+
+        assert broker_series(lab) == "4.3"
+        assert running_images(shell, "scan", API) == {user.settings("prod")["appImage"]}
+        assert lab.scans.http.get("/openapi.json").json()["info"]["version"] == VERSION
+        assert_data_is_protected(shell, "prod", user.run_shell("pulumi stack export").stdout)
+        assert_stream_replicates(shell, lab.broker)

@@ -12,6 +12,7 @@ import yaml
 
 from tests.common.recording import Recording, record
 from tests.common.stacks import IMAGES, ROOT, STORES, UNSET
+from tests.common.upgrade_steps import OPEN_PROD, list_settings
 
 Json = dict[str, Any]
 
@@ -35,9 +36,13 @@ class Project:
     def program(self, root: Path) -> Path:
         return root / self.folder / "stacks" / "__main__.py"
 
-    def config(self, root: Path) -> Json:
-        """Returns the configuration that the engine would pass. Test defaults apply only to settings in ``root``."""
-        schema = config_schema(root)
+    def config(self, root: Path, schema_root: Path | None = None) -> Json:
+        """Returns the configuration that the engine would pass to the stack in ``root``.
+
+        ``schema_root`` has another Pulumi.yaml, as a checkout does after ``git pull``. Test defaults apply only to the
+        settings that this file declares.
+        """
+        schema = config_schema(schema_root or root)
         defaults = {key: entry["default"] for key, entry in schema.items() if "default" in entry}
         stack_file = yaml.safe_load((root / self.folder / f"Pulumi.{self.stack}.yaml").read_text())["config"]
         unset = UNSET | (IMAGES if stack_file.get("eco2:imageDigests") == "required" else {})
@@ -60,12 +65,6 @@ PROJECTS = (
     Project("the Django example", "dev", "examples/django", OWN_IMAGE, declares_settings=False, policy_file="library"),
 )
 
-UPGRADE_STEPS = {
-    "dev": {"imageUrlDownloader": "worker"},
-    "prod": {"imageUrlDownloader": "worker", "apiAllowAnonymous": True, "apiAllowPlainHttp": True},
-}
-"""The settings that the changelog asks of the last release's own stacks, if prod keeps its open load balancer."""
-
 
 def namespaced(settings: Json) -> Json:
     return {f"eco2:{key}": value for key, value in settings.items()}
@@ -78,14 +77,15 @@ def config_schema(root: Path) -> Json:
 
 @functools.cache
 def record_current(project: Project, root: Path) -> Recording:
-    """Records the program, Pulumi.yaml and stack file from ``root`` with the current components."""
+    """Records a project from ``root`` with the current components. A release's project follows the upgrade steps."""
     program = project.program(root)
-    steps = UPGRADE_STEPS[project.stack] if root != ROOT and project.folder == "." else {}
+    is_released_prod = root != ROOT and (project.folder, project.stack) == (".", "prod")
+    steps = list_settings(OPEN_PROD) if is_released_prod else {}
     try:
         with contextlib.chdir(program.parent):
             return record(
                 lambda: runpy.run_path(str(program.parent), run_name="__main__"),
-                project.config(root) | namespaced(steps),
+                project.config(root, schema_root=ROOT) | namespaced(steps),
                 project.stack,
             )
     finally:
