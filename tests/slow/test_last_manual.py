@@ -37,13 +37,15 @@ def list_imports(root: Path) -> set[str]:
 
 def list_reference_entries(root: Path) -> set[tuple[str, str]]:
     """Returns each command, option, argument, metric and setting, with the name of its class or command."""
-    entries = set()
+    entries: set[tuple[str, str]] = set()
     for page in (page for pattern in REFERENCE_PAGES for page in root.glob(f"docs/reference/{pattern}")):
         owner = page.stem
         for line in page.read_text().splitlines():
             if heading := re.match(r"#+ `?(eco2 [a-z -]+|(?<=`)[\w.]+)", line):
                 owner = heading[1]
                 entries.add((page.stem, owner))
+                # A subcommand also has the options that are listed with its parent.
+                entries |= {(owner, name) for parent, name in entries if parent == owner.rpartition(" ")[0]}
             elif line.startswith("| `"):
                 names = re.findall(r"`(make [\w-]+|[\w.-]+)", line.split(" | ")[0])
                 entries |= {(owner, name) for name in names}
