@@ -40,7 +40,7 @@ config:
       docs/how-to/upgrade.md.
   redisImage:
     type: string
-    default: redis:8.2.10
+    default: redis:8.2.11
     description: Redis image.
   postgresImage:
     type: string
@@ -109,7 +109,7 @@ config:
       version such as `v0.34.2`, set `alertmanagerVersion`.
   nginxImage:
     type: string
-    default: nginx:1.30.6-alpine
+    default: nginx:1.30.8-alpine
     description: nginx image. It runs only in your own program, where it serves the `static` files of a `Web`.
   redisExporterImage:
     type: string
@@ -987,7 +987,7 @@ config:
       `kafkaBootstrap`. Leave empty to connect without TLS.
   kafkaVersion:
     type: string
-    default: 4.3.1
+    default: 4.3.2
     description: Kafka version that Strimzi runs. The installed Strimzi operator must support it.
   kafkaMetadataVersion:
     type: string

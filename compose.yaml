@@ -239,7 +239,7 @@ services:
 
   redis:
     <<: *service
-    image: ${REDIS_IMAGE:-redis:8.2.10}
+    image: ${REDIS_IMAGE:-redis:8.2.11}
     user: redis
     # Redis rewrites its files before it stops.
     stop_grace_period: 90s
@@ -283,7 +283,7 @@ services:
   # `EVENT_BUS=kafka make run` sends events through Kafka instead of RabbitMQ. See docs/how-to/events.md.
   kafka:
     <<: *service
-    image: ${KAFKA_IMAGE:-apache/kafka:4.3.1}
+    image: ${KAFKA_IMAGE:-apache/kafka:4.3.2}
     profiles: [kafka]
     environment:
       CLUSTER_ID: eco2AAAAAAAAAAAAAAAAAA

@@ -88,7 +88,7 @@ def test_strimzi_network_peers_match_flow_table(own_kafka: Recording) -> None:
 
 @pytest.mark.parametrize(
     ("given", "versions"),
-    [(variants.KAFKA, ("4.3.1", "4.3")), (variants.KAFKA_AND_BACKUP_ROLE, ("4.10.0", "4.3-IV0"))],
+    [(variants.KAFKA, ("4.3.2", "4.3")), (variants.KAFKA_AND_BACKUP_ROLE, ("4.10.0", "4.3-IV0"))],
 )
 def test_kafka_and_metadata_versions_are_pinned(given: dict[str, str], versions: tuple) -> None:
     kafka = run_stack("prod", **given).one("Kafka", "events").spec["kafka"]
@@ -172,7 +172,7 @@ def test_debezium_has_a_password_of_its_own(own_kafka: Recording) -> None:
         ({"kafkaBootstrap": "http://kafka:9092"}, "servers such as"),
         ({"kafkaVersion": "4.3"}, "kafkaVersion must be a full version"),
         ({"kafkaMetadataVersion": "4.3.1"}, "a format such as 4.2"),
-        ({"kafkaMetadataVersion": "4.10"}, "newer than kafkaVersion 4.3.1"),
+        ({"kafkaMetadataVersion": "4.10"}, "newer than kafkaVersion 4.3.2"),
         ({"kafkaSecret": "mine"}, "kafkaSecret needs kafkaBootstrap"),
         ({"awsClusterName": "c", "awsVpcId": "vpc-0000000e", "rdsInstanceClass": "db.m7g.large"}, "rdsInstanceClass"),
     ],
