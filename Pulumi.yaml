@@ -737,7 +737,8 @@ config:
     type: integer
     default: 5000
     description: >-
-      Maximum number of accepted scans that wait in Redis to be published to RabbitMQ. Beyond it, the API answers 429.
+      Maximum number of accepted scans, and of webhooks, that wait in Redis to be published to RabbitMQ. Beyond it, the
+      API answers 429.
   userOpenScans:
     type: integer
     default: 0
