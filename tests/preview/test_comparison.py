@@ -1,6 +1,7 @@
 """Runs `eco2 preview --base` with the real engine on typical pull requests."""
 
 import re
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -10,6 +11,7 @@ import yaml
 from eco2._cli.preview.report import Section
 from tests.common.manual import readme_session
 from tests.common.package import UvTool, build_wheel
+from tests.common.releases import LAST_RELEASE
 from tests.preview.projects import PROD, PROGRAM, REPORTS_WORKER, create_checkout, create_repository
 from tests.preview.repository import COMMIT, Repository, section
 
@@ -51,6 +53,17 @@ def test_misspelt_dead_letter_exchange_is_blocked(checkout: Repository) -> None:
     checkout.edit("app/topology.py", "DeadLetters(exchange=UNROUTED.name)", 'DeadLetters(exchange="unruoted")')
     report = checkout.shell("make --old-file=.venv/deployable preview BASE=main", fails=True)
     assert_readme_shows("make preview BASE=main", report)
+
+
+@pytest.mark.long
+def test_checkout_is_compared_with_a_release_that_needs_other_packages(tmp_path: Path) -> None:
+    checkout = create_checkout(tmp_path)
+    checkout.shell("git switch --quiet --create release && git rm --quiet -r . && git restore --source=main .gitignore")
+    shutil.copytree(LAST_RELEASE.root, checkout.folder, ignore=shutil.ignore_patterns(".*"), dirs_exist_ok=True)
+    checkout.append("stacks/requirements.txt", "humanize")
+    checkout.shell(f"{COMMIT} && git restore --source=main --staged --worktree .")
+    report = checkout.shell("eco2 preview --stack dev --base release")
+    assert "stack dev against release" in report
 
 
 def test_removed_queue_blocks_and_unrelated_resources_are_not_listed(shop: Repository) -> None:

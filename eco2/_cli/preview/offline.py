@@ -31,7 +31,8 @@ def adapt_pulumi(workspace: Workspace, head: Side | None = None, base: Side | No
         python=python,
     )
     # The program of a checkout must import that checkout's components, even from another checkout's environment.
-    own_code = head.project if head and is_checkout(head.project) else ""
+    side = base or head
+    own_code = side.project if side and is_checkout(side.project) else ""
     folders = (*injected.__path__, str(own_code), os.environ.get("PYTHONPATH"))
     variables = {**options.to_variables(), "PYTHONPATH": os.pathsep.join(filter(None, folders))}
     # Pulumi would download the plugin of every installed SDK. Older versions reject this as a flag, but ignore it here.
