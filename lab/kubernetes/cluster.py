@@ -18,7 +18,7 @@ from lab.kubernetes import addons, cgroups, network, s3, traefik
 from lab.kubernetes.control_plane import api_ready_url, list_control_plane_processes
 from lab.kubernetes.image_store import ImageStore, clone_image_store
 from lab.kubernetes.kubectl import Kubectl, find_unready_components
-from lab.kubernetes.node import NodeSpec, NodeState
+from lab.kubernetes.node import BOOT_SECONDS, NodeSpec, NodeState
 from lab.kubernetes.node_agents import PRIVATE_DIRECTORIES, Agents
 from lab.kubernetes.nodes import CONTROL, CONTROL_TAINT, WORKERS, Node, stack_nodes
 from lab.kubernetes.pki import Pki
@@ -30,7 +30,6 @@ from lab.teardown import remove_data
 _MODULES = ("k8s.io/kubernetes", "github.com/containerd/containerd/v2", "go.etcd.io/etcd/server/v3")
 """The Go modules of the nodes' programs."""
 _PART_OF = "app.kubernetes.io/part-of"
-_API_SECONDS = 90
 _ANSWER_SECONDS = 30
 _READY_SECONDS = 180
 _INOTIFY_INSTANCES = 8192
@@ -119,7 +118,7 @@ class LabCluster:
         self._pki.create_credentials(self.nodes)
         shutil.copy(self._pki.kubeconfig_path("admin"), self.checkout.kubeconfig)
         run_in_parallel(lambda node: self._start_node(node, store), self.nodes, at_once=len(self.nodes))
-        wait_until(self._check_api, _API_SECONDS, "the API server serves")
+        wait_until(self._check_api, BOOT_SECONDS, "the API server serves")
         record.as_fully_started(self.configuration_hash).save()
 
     def find_missing_nodes(self) -> list[Node]:

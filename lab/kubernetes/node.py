@@ -15,6 +15,9 @@ from lab.kubernetes.network import NAMED_NAMESPACES
 from lab.kubernetes.process import Process
 from lab.records import WRITE_OWN_STAT, ProcessIdentity, identity_file
 
+BOOT_SECONDS = 300
+"""The time limit for starting a node's programs. On a busy machine, the API server alone needs more than a minute."""
+
 _SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 

@@ -9,12 +9,10 @@ from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
 from eco2._base.processes import run
 from lab.kubernetes import cgroups, network
-from lab.kubernetes.node import NodeSpec, NodeState
+from lab.kubernetes.node import BOOT_SECONDS, NodeSpec, NodeState
 from lab.kubernetes.nodes import BRIDGE, Node, stack_nodes
 from lab.kubernetes.process import NotReadyError
 from lab.records import LabRecord, run_directory
-
-_START_SECONDS = 120
 
 
 def kill_node(checkout: Checkout, name: str) -> None:
@@ -36,10 +34,10 @@ def restart_node(checkout: Checkout, name: str) -> None:
     _clear_volatile_state(spec)
     cgroups.remove_pods(name)
     spec.start(spec_file, checkout.root)
-    deadline = time.monotonic() + _START_SECONDS
+    deadline = time.monotonic() + BOOT_SECONDS
     while spec.check_node_state() is not NodeState.UP:
         if time.monotonic() > deadline:
-            raise NotReadyError(f"node {name} is not up after {_START_SECONDS} s")
+            raise NotReadyError(f"node {name} is not up after {BOOT_SECONDS} s")
         time.sleep(0.1)
 
 

@@ -15,10 +15,9 @@ from pathlib import Path
 from eco2._base.console import say
 from eco2._base.processes import run
 from lab.kubernetes import cgroups
-from lab.kubernetes.node import NodeSpec, NodeState, NodeStatus
+from lab.kubernetes.node import BOOT_SECONDS, NodeSpec, NodeState, NodeStatus
 from lab.kubernetes.process import ExitedError, NotReadyError, RunningProcess
 
-_START_SECONDS = 90
 _TRIES = 5
 """The maximum number of attempts to start a program while the node boots. The kubelet exits if containerd is listening
 but has not loaded its containers yet, which happens briefly when a killed node restarts."""
@@ -47,10 +46,10 @@ class Supervisor:
 
         A failure needs no cleanup, because the programs are killed when this process exits.
         """
-        deadline = time.monotonic() + _START_SECONDS
+        deadline = time.monotonic() + BOOT_SECONDS
         while waiting := [program for program in self._running if not program.ready]:
             if time.monotonic() > deadline:
-                raise waiting[0].timeout_error(_START_SECONDS)
+                raise waiting[0].timeout_error(BOOT_SECONDS)
             for program in waiting:
                 program.start_if_ready()
             for ended in self._reap_children():
