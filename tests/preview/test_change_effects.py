@@ -90,8 +90,9 @@ def test_every_documented_effect_has_a_case() -> None:
 
 
 @pytest.mark.long
-def test_allowed_changes_have_their_documented_effects(stack: OfflineStack) -> None:
-    cases = {number: case for number, case in enumerate(CASES) if not case.refusal}
+@pytest.mark.parametrize("owner", sorted({case.owner for case in CASES if not case.refusal}))
+def test_allowed_changes_have_their_documented_effects(stack: OfflineStack, owner: str) -> None:
+    cases = {number: case for number, case in enumerate(CASES) if case.owner == owner and not case.refusal}
     stack.run(UP, f"main({list(cases)}, is_changed=False)")
     steps = stack.run("preview", f"main({list(cases)}, is_changed=True)").steps
 
