@@ -173,16 +173,17 @@ def value_to_text(value: object) -> str:
 
 def load_stack(folder: Path, name: str, file: Path | None = None) -> Stack:
     """Loads a stack of the project in or above a folder. ``file`` overrides its stack file. Raises ``CliError``."""
-    stack = _identify_program(_attach_deployed_state(_read_files(folder, name, file)))
+    stack = _identify_program(_attach_deployed_state(read_stack_files(folder, name, file)))
     return _merge_esc_environments(stack) if stack.exists and stack.has_environments else stack
 
 
 def load_stack_offline(folder: Path, name: str) -> Stack:
     """Loads a stack from its files alone, without its state and its ESC environments. Raises ``CliError``."""
-    return _identify_program(_read_files(folder, name, None))
+    return _identify_program(read_stack_files(folder, name))
 
 
-def _read_files(folder: Path, name: str, file: Path | None) -> Stack:
+def read_stack_files(folder: Path, name: str, file: Path | None = None) -> Stack:
+    """Loads only a stack's settings, and does not read its program. Raises ``CliError``."""
     root = next((candidate for candidate in (folder, *folder.parents) if (candidate / "Pulumi.yaml").is_file()), None)
     if root is None:
         raise CliError(

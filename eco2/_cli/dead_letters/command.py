@@ -10,7 +10,7 @@ from eco2._cli.dead_letters.apps import list_workers, run_in_app
 from eco2._cli.dead_letters.options import check_options, warn_about_unknown_reason
 from eco2._cli.dead_letters.vhost_actions import run_in_vhost
 from eco2._cli.dead_letters.vhosts import choose_vhost, list_vhosts
-from eco2._cli.stack import Stack, load_stack_offline
+from eco2._cli.stack import Stack, read_stack_files
 from eco2._cli.target import format_command, open_stack
 from eco2._engine.clusters import SETTINGS
 from eco2._engine.kubectl import ClusterClient, Object, namespaced_name
@@ -50,7 +50,7 @@ def _find_default_stack(checkout: Checkout) -> str | None:
     """Returns dev if it is tied to a cluster. The other commands use that stack, whichever context is current."""
     if not any((folder / "Pulumi.yaml").is_file() for folder in (checkout.folder, *checkout.folder.parents)):
         return None
-    stack = load_stack_offline(checkout.folder, "dev")
+    stack = read_stack_files(checkout.folder, "dev")
     if not any(stack.has_setting(f"kubernetes:{key}") for key in SETTINGS):
         return None
     say_to_stderr("Using the stack dev. For another stack, add --stack NAME.")

@@ -122,6 +122,12 @@ def test_local_lab_overrides_current_context(eco2) -> None:
     assert eco2.called.startswith("lab exec --namespace=staging ")
 
 
+def test_unfinished_program_does_not_block_the_command(eco2) -> None:
+    (eco2.folder / "Pulumi.yaml").write_text("name: shop")
+    (eco2.folder / "__main__.py").write_text("Worker(")
+    assert eco2("list", SHOP) == 0
+
+
 @pytest.mark.parametrize("is_tied", [True, False])
 def test_tied_dev_stack_overrides_current_context(eco2, is_tied) -> None:
     settings = {"kubernetes:context": "dev-cluster"} if is_tied else {}
