@@ -7,9 +7,10 @@ from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_find
 from eco2._cli.manifests import required_manifest_keys
 from eco2._cli.preflight import operators
 from eco2._cli.preflight.operators import PROMETHEUSES
-from eco2._cli.preflight.scraping import ANY_NAMESPACE, KINDS, Labels, Monitored, ScrapeCheck
+from eco2._cli.preflight.scraping import ANY_NAMESPACE, KINDS, Monitored, ScrapeCheck
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, Object, labels_of, name_of, namespace_of, namespaced_name
+from eco2._engine.labels import Labels
 from eco2._engine.state import metadata_of
 from eco2._project.stack_file import PROMETHEUS
 from infra.library.kubernetes.labels import PART_OF

@@ -5,28 +5,13 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from eco2._engine.kubectl import ClusterClient, Forbidden, Object, labels_of, name_of, namespace_of
+from eco2._engine.labels import Labels
 
 KINDS = {"ServiceMonitor": "serviceMonitor", "PodMonitor": "podMonitor", "PrometheusRule": "rule"}
 """The prefix of the two selectors in a Prometheus' spec, by the kind that they select."""
 ANY_NAMESPACE = ""
 _OTHER_PORTS = {53, 443, 6443}
 """An egress rule with only these ports is for DNS or the API server."""
-
-
-@dataclass(frozen=True)
-class Labels:
-    known: Mapping[str, str]
-    is_complete: bool = True
-    """False for an object that does not exist yet. A selector that names another key may or may not match it."""
-
-    def match(self, selector: Object) -> bool:
-        """Returns whether the selector certainly matches. An empty one matches everything."""
-        for term in selector.get("matchExpressions") or ():
-            key = term["key"]
-            is_met = self.known.get(key) in term["values"] if term.get("values") else key in self.known
-            if is_met != (term["operator"] in ("In", "Exists")) or not (self.is_complete or key in self.known):
-                return False
-        return bool((selector.get("matchLabels") or {}).items() <= self.known.items())
 
 
 @dataclass(frozen=True)

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from eco2._cli.preview import pods
 from eco2._cli.preview.grants import NAMESPACE_LABEL, NETWORK_POLICY
 from eco2._engine.events import Json, Step
+from eco2._engine.labels import Labels
 
 
 def describe_existing_selectors(workload: Step, stack: list[Step]) -> list[str]:
@@ -16,12 +17,22 @@ def describe_existing_selectors(workload: Step, stack: list[Step]) -> list[str]:
 
 
 def _selects(step: Step, workload: Step) -> bool:
-    """It assumes that every ``matchExpressions`` matches. An empty selector does not depend on the pods' labels."""
+    """An empty selector does not count, because it does not depend on the pods' labels."""
+    labels = Labels(pods.get_object(pods.get_template(workload.kind, workload.new), "metadata.labels"))
     return any(
-        selector and pods.has_labels(workload.kind, workload.new, pods.get_object(selector, "matchLabels"))
+        selector and labels.match(_drop_unknown_terms(selector))
         for selector, namespace in _list_selectors(step)
         if namespace in (None, workload.metadata.get("namespace"))
     )
+
+
+def _drop_unknown_terms(selector: Json) -> Json:
+    """A secret or unknown term may match."""
+    terms = pods.list_objects(selector, "matchExpressions")
+    return {
+        "matchLabels": pods.get_object(selector, "matchLabels"),
+        "matchExpressions": [term for term in terms if isinstance(term.get("values", []), list)],
+    }
 
 
 def _list_selectors(step: Step) -> Iterator[tuple[Json, object]]:

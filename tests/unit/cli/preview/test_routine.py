@@ -153,6 +153,7 @@ def test_budget_and_autoscaler_are_routine_only_for_applications(owner: str, exp
 
 
 WEB_PODS = {"podSelector": {"matchLabels": {"app": "web"}}}
+APP_IS_MAILER = {"key": "app", "operator": "In", "values": ["mailer"]}
 IN_SHOP = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "shop"}}}
 IN_MAIL = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "mail"}}}
 
@@ -166,6 +167,7 @@ IN_MAIL = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": 
         (SERVICE, "mail", {"selector": {"app": "web"}}, False),
         (NETWORK, "shop", WEB_PODS, True),
         (NETWORK, "shop", {"podSelector": {"matchExpressions": [{"key": "app", "operator": "Exists"}]}}, True),
+        (NETWORK, "shop", {"podSelector": {"matchExpressions": [APP_IS_MAILER]}}, False),
         (NETWORK, "shop", {"podSelector": {}}, False),
         (NETWORK, "shop", {"egress": [{"to": [WEB_PODS]}]}, True),
         (NETWORK, "mail", {"ingress": [{"from": [WEB_PODS]}]}, False),
