@@ -132,8 +132,8 @@ def _add_whole_resource(report: Report, step: Step, title: str, stack: list[Step
         is_routine = bool(usual_access) or routine.is_routine_creation(step, stack)
     programs = summaries.describe_programs(report, step)
     if selected := selectors.describe_existing_selectors(step, stack):
-        report.add(Section.ACCESS, title, selected + programs)
-    elif is_routine and not (step.kind == NETWORK_POLICY and workers.removes_access(report, step, stack)):
+        report.add(Section.ACCESS, title, selected)
+    if is_routine and not (step.kind == NETWORK_POLICY and workers.removes_access(report, step, stack)):
         report.add(Section.OTHER, title, programs + (usual_access or summaries.describe_routine_creation(report, step)))
     else:
         values = [] if step.old else report.format_changes(list_added_values(step))

@@ -13,12 +13,19 @@ def describe_existing_selectors(workload: Step, stack: list[Step]) -> list[str]:
     if workload.old or not pods.get_template(workload.kind, workload.new):
         return []
     existing = (step for step in stack if step.old and not (step.is_from_library and workload.is_from_library))
-    return [f"its pods match a selector of {step.title}" for step in existing if _selects(step, workload)]
+    # A workload that replaces one of its kind, such as a Job with a version in its name, gains nothing.
+    deleted = [step for step in stack if step.operation == "delete" and step.kind == workload.kind]
+    return [
+        f"its pods match a selector of {step.title}"
+        for step in existing
+        if _selects(step, workload) and not any(_selects(step, former) for former in deleted)
+    ]
 
 
 def _selects(step: Step, workload: Step) -> bool:
     """An empty selector does not count, because it does not depend on the pods' labels."""
-    labels = Labels(pods.get_object(pods.get_template(workload.kind, workload.new), "metadata.labels"))
+    template = pods.get_template(workload.kind, workload.new or workload.old)
+    labels = Labels(pods.get_object(template, "metadata.labels"))
     return any(
         selector and labels.match(_drop_unknown_terms(selector))
         for selector, namespace in _list_selectors(step)

@@ -12,6 +12,7 @@ from tests.common.cli.routine_changes import CELERY_APP, DEPLOYMENT, QUEUE, belo
 from tests.common.cli.steps import nest, pod, report_of, step
 
 STATEFUL_SET = "apps/v1:StatefulSet"
+JOB = "batch/v1:Job"
 CRON_JOB = "batch/v1:CronJob"
 BROKER = "rabbitmq.com/v1beta1:RabbitmqCluster"
 BUDGET = "policy/v1:PodDisruptionBudget"
@@ -183,6 +184,23 @@ def test_new_application_needs_a_review_if_an_existing_selector_matches(
     text = report_of(existing, step("create", DEPLOYMENT, new=workload(), name="copy")).text()
     assert text.startswith("Review carefully" if is_selected else "OK")
     assert (f"its pods match a selector of {existing.title}" in text) == is_selected
+
+
+def test_selected_workload_that_is_not_routine_still_lists_its_fields() -> None:
+    new = step("create", STATEFUL_SET, new=workload(), name="copy")
+    alone = report_of(new).text()
+    selected = report_of(same(NETWORK, {"spec": WEB_PODS}, "web"), new).text()
+    assert "its pods match a selector" in selected
+    assert alone.partition("Changes that are not routine")[2] in selected
+    assert "spec.template" in selected
+
+
+@pytest.mark.parametrize(("kind", "is_selected"), [(JOB, False), (DEPLOYMENT, True)])
+def test_successor_of_a_deleted_job_needs_a_review_only_if_its_kind_differs(kind: str, is_selected: bool) -> None:
+    policy = same(NETWORK, {"spec": WEB_PODS}, "web")
+    former = step("delete", JOB, old=workload(), name="migrate-v1")
+    text = report_of(policy, former, step("create", kind, new=workload(), name="migrate-v2")).text()
+    assert ("its pods match a selector" in text) == is_selected
 
 
 def test_new_application_may_match_its_own_service_or_its_components_policy() -> None:
