@@ -117,7 +117,7 @@ def _convert_refusals_to_problems(limits: UserLimits) -> Iterator[None]:
     try:
         yield
     except OutboxFull as error:
-        raise overloaded_error("Too many scans are waiting. Try again in a moment.", "outbox-full") from error
+        raise overloaded_error("Too many scans or webhooks are waiting. Try again soon.", "outbox-full") from error
     except KeyReused as error:
         raise Problem(
             HTTPStatus.UNPROCESSABLE_ENTITY,

@@ -56,8 +56,10 @@ def _command_section(
     positionals, options, *groups = command._action_groups
     shared = _list_shared_rows(_subcommands(command).values())
     own = _option_rows([*positionals._group_actions, *options._group_actions])
-    if rows := [row for row in (*own, *shared) if row not in listed]:
+    if rows := [row for row in own if row not in listed]:
         yield _format_table("Argument", rows)
+    if shared:
+        yield _format_table("Argument after any subcommand", shared)
     for group in groups:
         yield f"**{str(group.title).capitalize()}.** {_escape_text(group.description or '')}".rstrip()
         yield _format_table("Argument", _option_rows(group._group_actions))
