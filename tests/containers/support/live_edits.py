@@ -44,10 +44,11 @@ class DevSession:
 
     def set_version(self, name: str) -> None:
         """Marks the code, and waits until the API and scan-worker have both loaded it with all earlier edits."""
-        source = f'router.get("/{name}")(lambda: "is live")\n'
+        path = f"/features/{name}"  # The gateway forwards only the first segments in PUBLIC_PATHS.
+        source = f'router.get("{path}")(lambda: "is live")\n'
         self.shell(f"echo {shlex.quote(source)} >>app/api/page.py; echo 'print(\"loaded {name}\")' >>app/tasks.py")
         self.wait_for_output(f"scan-worker.*loaded {name}")
-        wait_for("the new route", lambda: "is live" in self.get(f"/{name}"), _RELOAD_SECONDS, every_seconds=1)
+        wait_for("the new route", lambda: "is live" in self.get(path), _RELOAD_SECONDS, every_seconds=1)
 
     def scan(self) -> str:
         """Completes a scan, and returns its ID."""
