@@ -13,6 +13,7 @@ import pytest
 from eco2._base.paths import Checkout
 from eco2._cli.preview.planning import ensure_pulumi_programs, scratch_checkout
 from eco2._engine.workspace import Workspace
+from tests.common.recording import ENCRYPTED
 from tests.common.stacks import ROOT, stack_config
 
 pytestmark = pytest.mark.long
@@ -58,7 +59,9 @@ class Stack:
         file = self.project / "Pulumi.prod.yaml"
         salt = [line for line in file.read_text().splitlines() if line.startswith("encryptionsalt:")]
         config = stack_config("prod", **NODES_ALONE | settings)
+        secrets = [f"--secret={key}={config.pop(key)}" for key in config.keys() & ENCRYPTED]
         file.write_text("\n".join([*salt, f"config: {json.dumps(config)}"]))
+        self.run(shlex.join(["pulumi", "config", "set-all", *secrets]))
 
     def run(self, command: str, *, fails: bool = False, **environment: str) -> str:
         variables = {"NODE_GROUPS": str(self.folder_of_groups), "PULUMI_SKIP_CONFIRMATIONS": "true", **environment}
