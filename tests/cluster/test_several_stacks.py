@@ -17,6 +17,7 @@ from tests.common.word_count import submit
 
 pytestmark = pytest.mark.long
 HOLD_DATA = "namespaces,pvc,rabbitmqclusters,queues.rabbitmq.com,clusters.postgresql.cnpg.io,crds"
+ALLOW_SHARING = "pulumi config set kubernetes:upsertExistingObjects true"
 
 
 @pytest.fixture(scope="module")
@@ -84,6 +85,9 @@ def test_three_stacks_share_operators_but_no_data(shop: Shop, first: App, stagin
     # Three whole apps request more CPU than a 2-core node has, and the release's lab has no nginx image.
     for program in (shop.folder / PROGRAM, shop.package.folder / "blog" / PROGRAM):
         program.write_text(re.sub(r" +static=.*\n", "", program.read_text()).replace('cpu="100m"', 'cpu="20m"'))
+    # The release's Pulumi.yaml does not share operators yet.
+    assert ALLOW_SHARING in staging.refusal()
+    staging.run(ALLOW_SHARING)
     pods = ("get", "pods", "--namespace=rabbitmq-system", "--output=name")
     operators = shop.shell.kubectl(*pods)
     for app in (staging, blog):
