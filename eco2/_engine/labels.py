@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from eco2._engine.kubectl import Object
+from eco2._engine.events import Json
 
 
 @dataclass(frozen=True)
@@ -12,7 +12,7 @@ class Labels:
     is_complete: bool = True
     """False for an object that does not exist yet. A selector that names another key may or may not match it."""
 
-    def match(self, selector: Object) -> bool:
+    def match(self, selector: Json) -> bool:
         """Returns whether the selector certainly matches. An empty one matches everything."""
         for term in selector.get("matchExpressions") or ():
             key = term["key"]
