@@ -13,7 +13,7 @@ from tests.common import manual
 from tests.common.clients import ROOT, wait_for
 from tests.common.releases import LAST_RELEASE
 from tests.containers.support.checkouts import NO_PROXY_THERE
-from tests.containers.support.docker_engine import WEIGHTS, Docker, running_docker
+from tests.containers.support.docker_engine import WEIGHTS, Docker, read_official_images, running_docker
 from tests.containers.support.live_edits import check_edit_and_recovery, make_dev
 
 pytestmark = pytest.mark.privileged
@@ -190,7 +190,9 @@ def test_upgrade_keeps_volume_data(docker: Docker, shell: Shell) -> None:
     shell("git rm -r --quiet .")
     shutil.copytree(LAST_RELEASE.root, docker.home / "clone", dirs_exist_ok=True)
     docker.give("clone")
-    # This Docker has only the wheels of today's lock file.
+    # This Docker has only today's images, and the wheels of today's lock file.
+    for name, tag in read_official_images(LAST_RELEASE.root).items():
+        shell(f"docker tag {read_official_images(ROOT)[name]} {tag}")
     shell("git checkout HEAD -- app/requirements.lock; chmod -R a+rX .")
     shell("MODEL=stand-in make run")
     redis = "docker compose exec -T redis sh -c 'REDISCLI_AUTH=$REDIS_PASSWORD redis-cli {}'"

@@ -130,7 +130,7 @@ class Docker:
         self.run_shell(_CHOOSE_RUNC)
         # Debian 12's rootless Podman would otherwise store a full copy of each layer.
         variables = f"XDG_RUNTIME_DIR=/run/user/{USER} STORAGE_DRIVER=overlay PIP_NO_INDEX=1 PIP_FIND_LINKS=~/wheels"
-        for image in ("python:3.13", "python:3.13-slim", *_official_images().values()):
+        for image in ("python:3.13", "python:3.13-slim", *read_official_images(ROOT).values()):
             move = f"podman tag localhost/{image} docker.io/{image}; podman rmi localhost/{image}"
             self.run_shell(f"export {variables}; docker save {image} | podman load; {move}")
         return f"export {variables} PATH=/usr/bin:/usr/sbin"
@@ -223,14 +223,15 @@ def _daemon(programs: Path, folder: Path) -> Iterator[int]:
             daemon.kill()
 
 
-def _official_images() -> dict[str, str]:
-    defaults = dict(re.findall(r"\$\{(\w+)_IMAGE:-([\w./-]+:[\w.-]+)\}", (ROOT / "compose.yaml").read_text()))
+def read_official_images(root: Path) -> dict[str, str]:
+    """Returns the tags that the checkout in ``root`` would pull, by the name of the lab's image."""
+    defaults = dict(re.findall(r"\$\{(\w+)_IMAGE:-([\w./-]+:[\w.-]+)\}", (root / "compose.yaml").read_text()))
     images = {name: defaults[name.upper()] for name in ("envoy", "postgres", "rabbitmq", "redis")}
     return images | {NEXT_BROKER: NEWEST_IMAGE}
 
 
 def _load_images(docker: Docker) -> None:
-    tags = _official_images()
+    tags = read_official_images(ROOT)
     tags |= {"python": "python:3.13-slim", "python-builder": "builder", "postgres": "postgres"}
     cache = Cache(get_cache_root())
     wanted = select_images({*APPLICATION, NEXT_BROKER} - {"app"})
@@ -245,7 +246,7 @@ def _load_images(docker: Docker) -> None:
             docker.as_root("tag", images.reference(name), tag)
     wheels = {file.name: file for lock in (ROOT / "app").rglob("requirements.lock") for file in _wheels(cache, lock)}
     _build(docker, "python:3.13", "FROM builder\nCOPY . /wheels\nENV PIP_NO_INDEX=1 PIP_FIND_LINKS=/wheels", wheels)
-    _build_postgres(docker, _official_images()["postgres"])
+    _build_postgres(docker, read_official_images(ROOT)["postgres"])
 
 
 def _wheels(cache: Cache, lock_file: Path) -> Iterator[Path]:
