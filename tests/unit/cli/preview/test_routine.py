@@ -188,11 +188,11 @@ def test_new_application_needs_a_review_if_an_existing_selector_matches(
 
 def test_selected_workload_that_is_not_routine_still_lists_its_fields() -> None:
     new = step("create", STATEFUL_SET, new=workload(), name="copy")
-    alone = report_of(new).text()
+    _, fields = report_of(new).text().split("Changes that are not routine")
     selected = report_of(same(NETWORK, {"spec": WEB_PODS}, "web"), new).text()
     assert "its pods match a selector" in selected
-    assert alone.partition("Changes that are not routine")[2] in selected
-    assert "spec.template" in selected
+    assert "spec.template" in fields
+    assert fields in selected
 
 
 @pytest.mark.parametrize(("kind", "is_selected"), [(JOB, False), (DEPLOYMENT, True)])
