@@ -51,6 +51,14 @@ class _Source:
         return max(1, min(affordable, _GROWTH * self.received, self.unread, _MAX_PREFETCH))
 
 
+@dataclass
+class _Consumer:
+    queue: str
+    tag: str
+    held: int = 0
+    """The number of messages that it has received and not acknowledged."""
+
+
 class Reader:
     """Reads the ready messages of some queues once. It counts them first, so it skips a retry that fails again.
 
@@ -66,7 +74,8 @@ class Reader:
         self._connection = connection
         self._count = count
         self._sources = {queue: _Source(queue, self._count_when_idle(queue)) for queue in queues}
-        self._consumers: list[tuple[Any, str]] = []
+        self._consumers: dict[Any, _Consumer] = {}
+        """The consumer of each channel, in the order of reading."""
         self._is_closing = False
 
     @property
@@ -88,15 +97,22 @@ class Reader:
     def delete(self, queue: str, channel: Any, delivery_tag: int) -> None:
         channel.basic_ack(delivery_tag)
         self._sources[queue].credit += 1
+        self._consumers[channel].held -= 1
 
     def close(self) -> None:
         """Returns all messages that were not deleted, in the order in which they were read."""
         self._is_closing = True
         # A channel holds back acknowledgements while a quorum queue is busy. Cancelling sends them.
-        for channel, tag in self._consumers:
-            channel.basic_cancel(tag)
-        for channel, _ in self._consumers:
-            channel.close()
+        for channel, consumer in self._consumers.items():
+            channel.basic_cancel(consumer.tag)
+        holders: dict[str, list[Any]] = {queue: [] for queue in self._sources}
+        for channel, consumer in self._consumers.items():
+            if consumer.held:
+                holders[consumer.queue].append(channel)
+            else:
+                channel.close()
+        for queue, channels in holders.items():
+            _close_in_order(channels, queue)
 
     def _count_when_idle(self, queue: str) -> int:
         deadline = time.monotonic() + _IDLE_SECONDS
@@ -148,6 +164,7 @@ class Reader:
         """Opens a channel for it, because the consumers of one channel return their messages in no defined order."""
 
         def keep(message: Any) -> None:
+            self._consumers[channel].held += 1
             if not self._is_closing:
                 source.arrived.append(message)
 
@@ -155,8 +172,29 @@ class Reader:
         channel = self._connection.channel()
         channel.auto_decode = False
         channel.basic_qos(0, prefetch, False)
-        self._consumers.append((channel, channel.basic_consume(source.name, callback=keep)))
+        self._consumers[channel] = _Consumer(source.name, channel.basic_consume(source.name, callback=keep))
         source.credit += prefetch
+
+
+def _close_in_order(channels: list[Any], queue: str) -> None:
+    """Closes each channel when the queue has taken back the messages of the one before.
+
+    The broker confirms a close before that happens. Until then, a quorum queue counts the cancelled consumer.
+    """
+    is_only_reader = True
+    for index, channel in enumerate(channels):
+        if index and is_only_reader:
+            is_only_reader = _wait_for_fewer_consumers(channel, queue, at_most=len(channels) - index)
+        channel.close()
+
+
+def _wait_for_fewer_consumers(channel: Any, queue: str, at_most: int) -> bool:
+    deadline = time.monotonic() + _IDLE_SECONDS
+    while channel.queue_declare(queue, passive=True).consumer_count > at_most:
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(_POLL_SECONDS)
+    return True
 
 
 class Blocked(Exception):

@@ -10,6 +10,7 @@ from amqp import Message as AmqpMessage
 from amqp.exceptions import AccessRefused, NotFound
 
 from app import topology
+from app.deadletters import reading
 from app.deadletters.broker import (
     BrokerUnavailable,
     ConfirmingPublisher,
@@ -60,6 +61,7 @@ class FakeChannel:
         self._connection = connection
         self.callback: Callable[[Any], None] | None = None
         self.credit = 0
+        self.held: list[int] = []
         self.is_closed = False
 
     def basic_qos(self, size: int, count: int, for_all: bool) -> None:
@@ -73,6 +75,12 @@ class FakeChannel:
     def basic_ack(self, tag: int) -> None:
         self._connection.acknowledged.append(tag)
         self.credit += 1
+        self.held.remove(tag)
+
+    def queue_declare(self, queue: str, passive: bool) -> Any:
+        consumers = sum(bool(channel.held) for channel in self._connection.channels)
+        self._connection.take_back()
+        return SimpleNamespace(consumer_count=consumers + self._connection.other_consumers)
 
     def basic_cancel(self, tag: str) -> None:
         self.callback = None
@@ -89,6 +97,8 @@ class FakeQueueConnection:
         self.ready = deque(range(1, messages + 1))
         self.channels: list[FakeChannel] = []
         self.acknowledged: list[int] = []
+        self.returned: list[int] = []
+        self.other_consumers = 0
 
     @property
     def is_closed(self) -> bool:
@@ -98,12 +108,20 @@ class FakeQueueConnection:
         self.channels.append(FakeChannel(self))
         return self.channels[-1]
 
+    def take_back(self) -> None:
+        """Like a busy broker, notices closed channels late and in the worst order."""
+        for channel in reversed(self.channels):
+            if channel.is_closed:
+                self.returned += channel.held
+                channel.held = []
+
     def drain_events(self, timeout: float) -> None:
         channel = next((channel for channel in self.channels if channel.credit), None)
         if not self.ready or channel is None or channel.callback is None:
             raise TimeoutError
         channel.credit -= 1
         number = self.ready.popleft()
+        channel.held.append(number)
         info = {"routing_key": QUEUE, "delivery_tag": number}
         channel.callback(SimpleNamespace(body=str(number).encode(), properties={}, delivery_info=info, channel=channel))
 
@@ -136,6 +154,25 @@ def test_each_message_is_seen_once_and_in_order() -> None:
     assert pages == [list(range(1, 16)), list(range(16, 31)), list(range(31, 36))]
     assert not connection.acknowledged
     assert not browser.gaps
+    assert connection.is_closed
+
+
+@pytest.mark.parametrize("deleted", [slice(0), slice(1), slice(1, 9), slice(9, 35)])
+def test_messages_return_in_their_order(deleted: slice) -> None:
+    connection = FakeQueueConnection(35)
+    with browse(connection, 35) as browser:
+        [page] = browser.pages(35)
+        browser.delete(page[deleted])
+    connection.take_back()
+    assert connection.returned == [number for number in range(1, 36) if number not in connection.acknowledged]
+
+
+def test_messages_return_beside_another_consumer(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(reading, "_IDLE_SECONDS", 0)
+    connection = FakeQueueConnection(35)
+    with browse(connection, 35) as browser:
+        list(browser.pages(35))
+        connection.other_consumers = 1
     assert connection.is_closed
 
 
