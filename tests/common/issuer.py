@@ -66,4 +66,4 @@ class Issuer(LocalServer):
             "jti": uuid.uuid4().hex,
         }
         payload = {name: value for name, value in (defaults | claims).items() if value is not None}
-        return jwt.encode(payload, key.private, algorithm="RS256", headers={"kid": key.id})
+        return jwt.encode(payload, jwt.Key.load(key.private, "RS256"), headers={"kid": key.id})

@@ -67,7 +67,7 @@ EXEMPT = {
     r"kubectl (cordon --selector eks\.|drain NODE )": "there is no EKS; `make chaos` drains the lab's nodes",
     r"kubectl taint node NODE ": "the lab's volumes cannot move to another node",
     r"python -m eco2\.infra\.manifests pin ": "the tests cannot reach GitHub; test_package.py pins other files",
-    r"cd \S+$|pip install pyjwt$": "it runs none of this project's code",
+    r"cd \S+$|pip install --upgrade pyjwt$": "it runs none of this project's code",
     r"uv tool install ": "its URL is the reader's own; tests install from a wheel and from a local URL",
     r"kubectl -n events ": "only a stack with Kafka has these; test_kafka.py runs them",
     r"kubectl -n shop ": "it needs an example's stack; test_example*.py run these, but forward another port",

@@ -143,7 +143,7 @@ def test_token_authenticates_until_blocked(run: Run, ports: dict[str, str]) -> N
     )
     make_token = (
         """python3 -c 'import jwt; print(jwt.encode({"iss": "me", "aud": "eco2", "sub": "minji", "jti": "token-1", """
-        """"exp": 4102444800}, "for-a-try-on-this-machine-alone!", "HS256"))'"""
+        """"exp": 4102444800}, jwt.Key.load("for-a-try-on-this-machine-alone!", "HS256")))'"""
     )
     token = run(f"PATH={ROOT}/.venv/bin:$PATH; {make_token}").strip()
     ask = (
