@@ -66,11 +66,20 @@ def predict(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     return compare
 
 
-@pytest.mark.parametrize("count", [pytest.param(1, id="sample"), pytest.param(None, id="all", marks=pytest.mark.long)])
-def test_report_predicts_deletions_and_replacements(predict, tmp_path: Path, count: int | None) -> None:
-    numbers = choose_cases(count, Effect.LOSES_DATA, Effect.RESTART, Effect.IN_PLACE)
+def group_allowed_cases():
+    """Yields a sample, and then each owner's cases. The engine is much slower on one program with all of them."""
+    effects = (Effect.LOSES_DATA, Effect.RESTART, Effect.IN_PLACE)
+    yield pytest.param(choose_cases(1, *effects), id="sample")
+    numbers = choose_cases(None, *effects)
+    for owner in sorted({CASES[number].owner for number in numbers}):
+        owned = [number for number in numbers if CASES[number].owner == owner]
+        yield pytest.param(owned, id=owner, marks=pytest.mark.long)
+
+
+@pytest.mark.parametrize("numbers", list(group_allowed_cases()))
+def test_report_predicts_deletions_and_replacements(predict, tmp_path: Path, numbers: list[int]) -> None:
     report, predicted = predict(numbers)
-    assert report.text().startswith("Blocked")
+    assert report.text().startswith("Blocked") == (Effect.LOSES_DATA in map(get_effect, numbers))
     assert not report.entries.keys() & {Section.ERRORS, Section.REFUSED}, report.text()
 
     (folder := tmp_path / "deployed").mkdir()

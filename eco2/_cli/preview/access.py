@@ -45,7 +45,7 @@ def find_added_access(report: Report, step: Step, stack: Iterable[Step]) -> list
         old |= grants.list_policy_grants(step.old.get(name)) or set()
         new |= grants.list_policy_grants(step.new[name]) or set()
     lines = sorted(str(grant) for grant in new - old if not any(earlier.covers(grant) for earlier in old))
-    if step.kind == grants.NETWORK_POLICY:
+    if step.kind == grants.NETWORK_POLICY and step.old:
         lines += _find_lost_isolation(step, stack)
     if step.operation in ("create", "replace"):
         lines += report.format_changes(_list_granting_values(step))
