@@ -20,6 +20,7 @@ from eco2._cli.setup.releases import NEWEST_TOPOLOGY_OPERATOR
 from eco2._engine.settings import IMAGE_KEYS, MANIFEST_KEYS
 from eco2._project.stack_file import TOPOLOGY
 from lab.builder.images import NEXT_BROKER
+from lab.chaos.clients import PHOTO
 from lab.clients.database import run_query
 from lab.clients.shell import Shell
 from tests.cluster.argocd import Application, running_argocd
@@ -30,7 +31,6 @@ from tests.cluster.operator_project import publish_manifests
 from tests.common import manual
 from tests.common.broker_series import require_next_broker
 from tests.common.clients import ROOT, Scans, wait_for
-from tests.common.rewards import CAN
 from tests.containers.support.checkouts import clone
 
 pytestmark = pytest.mark.long
@@ -79,7 +79,7 @@ class Reader:
         user = f"reader-{token_hex(4)}"
         with forwarded_api(self.shell) as http:
             scans = Scans(http)
-            assert scans.settle(scans.submit_url(CAN, user=user), 300)["status"] == "completed"
+            assert scans.settle(scans.submit(PHOTO, user), 300)["status"] == "completed"
         assert run_query(self.shell, f"SELECT 1 FROM reward_decisions WHERE user_id = '{user}'")
 
 
