@@ -43,6 +43,7 @@ def declare(name, route, flower=None, settings="config.settings", **web):
 gke = eco2.Ingress(class_name="gce")
 declare("plain", gke, dict(route=gke, options=["--url-prefix=tasks"]))
 """
+UPGRADED_PROGRAM = PROGRAM.replace('class_name="gce"', 'class_name="gce", https_only=True')
 OLD_ROUTES = 'declare("old", eco2.Ingress(), dict(route=eco2.HTTPRoute("traefik/traefik-gateway")))'
 KEPT_ROUTES = OLD_ROUTES.replace("Ingress()", "Ingress(https_only=False)").replace('y")', 'y", https_only=False)')
 NEW_APPS = """
@@ -70,7 +71,7 @@ def released(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
 
 @pytest.fixture(scope="module")
 def shop(released: Shop) -> Shop:
-    deploy(released, "import eco2, pulumi", PROGRAM, KEPT_ROUTES, NEW_APPS)
+    deploy(released, "import eco2, pulumi", UPGRADED_PROGRAM, KEPT_ROUTES, NEW_APPS)
     return released
 
 
@@ -147,7 +148,7 @@ def test_upgrade_keeps_plain_http_only_on_request(shop: Shop) -> None:
 def test_https_only_closes_deployed_routes(shop: Shop) -> None:
     closed = KEPT_ROUTES.replace("https_only=False", "https_only=True")
     opened = NEW_APPS.replace("Ingress()", "Ingress(https_only=False)")
-    deploy(shop, "import eco2, pulumi", PROGRAM, closed, opened)
+    deploy(shop, "import eco2, pulumi", UPGRADED_PROGRAM, closed, opened)
     wait_for_status(shop, "http://old.example/", 404)
     wait_for_status(shop, "http://flower.old.example/", 301)
     wait_for_status(shop, "http://new.example/", 200)
