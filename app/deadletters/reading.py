@@ -100,7 +100,10 @@ class Reader:
         self._consumers[channel].held -= 1
 
     def close(self) -> None:
-        """Returns all messages that were not deleted, in the order in which they were read."""
+        """Returns all messages that were not deleted to their queues.
+
+        They keep their order, unless a queue has another consumer or the broker stalls for ``_IDLE_SECONDS``.
+        """
         self._is_closing = True
         # A channel holds back acknowledgements while a quorum queue is busy. Cancelling sends them.
         for channel, consumer in self._consumers.items():
