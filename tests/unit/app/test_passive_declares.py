@@ -26,6 +26,7 @@ def listener_queues(service: topology.Service) -> Iterable[str]:
 
 DECLARED: dict[str, Callable[[topology.Service], Iterable[str]]] = {
     "deadletters/broker.py": inspected_queues,
+    "deadletters/reading.py": inspected_queues,
     "messaging/fanout.py": listener_queues,
 }
 """Maps each file that declares queues passively to a function that returns those queues for a service."""
