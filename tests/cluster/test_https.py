@@ -9,10 +9,11 @@ import httpx
 import pytest
 
 from lab.clients.shell import Shell
+from lab.kubernetes.nodes import NODE_RANGE
 from tests.certificates import Authority, Certificate
 from tests.cluster.clients import Stack
 from tests.cluster.outages import Lab
-from tests.cluster.reachability import running_pods
+from tests.cluster.reachability import Pod, running_pods
 from tests.common.clients import Scans, wait_for
 
 pytestmark = pytest.mark.long
@@ -29,10 +30,20 @@ def authority(tmp_path: Path) -> Authority:
 
 
 @pytest.fixture
-def https_stack(stack: Stack, shell: Shell, lab: Lab, authority: Authority, tmp_path: Path) -> Iterator[Stack]:
+def outsider(shell: Shell) -> Pod:
+    """A client outside the stack. This machine cannot be one, because the lab's NetworkPolicies never refuse it."""
+    [pod] = running_pods(shell.get("pods", namespace="model")["items"])
+    return pod
+
+
+@pytest.fixture
+def https_stack(
+    stack: Stack, shell: Shell, lab: Lab, authority: Authority, outsider: Pod, tmp_path: Path
+) -> Iterator[Stack]:
     try:
         store_certificate(shell, authority.issue(NAME))
-        configured = stack.with_settings(tmp_path / "Pulumi.yaml", gatewayTlsSecret=SECRET)
+        clients = f"{NODE_RANGE},{outsider.address}/32"
+        configured = stack.with_settings(tmp_path / "Pulumi.yaml", gatewayTlsSecret=SECRET, clientCidrs=clients)
         configured.update()
         yield configured
     finally:
@@ -67,7 +78,7 @@ def container_ids(shell: Shell) -> set[str]:
 
 
 def test_gateway_serves_only_https_and_reloads_certificate(
-    https_stack: Stack, shell: Shell, scans: Scans, authority: Authority, photos: list[Path]
+    https_stack: Stack, shell: Shell, scans: Scans, authority: Authority, outsider: Pod, photos: list[Path]
 ) -> None:
     address = scans.http.base_url.host
     assert https_stack.outputs["api_url"] == f"https://{address}", "the Service's address changed"
@@ -85,8 +96,6 @@ def test_gateway_serves_only_https_and_reloads_certificate(
 
     assert_a_scan_completes()
     gateway, api = (shell.ready_pods("scan", pods)[0]["status"]["podIP"] for pods in ("gateway", "scan-api"))
-    # Connect from a pod outside the stack, because the lab's NetworkPolicies allow all traffic from this machine.
-    [outsider] = running_pods(shell.get("pods", namespace="model")["items"])
     assert outsider.reaches([(address, 443), (gateway, 8443)]) == [True, True]
     assert outsider.reaches([(address, 80), (gateway, 8080), (api, 8000)]) == [False, False, False]
 
