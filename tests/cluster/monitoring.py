@@ -15,14 +15,17 @@ RECEIVER = (LAB[0], 9095)
 WEBHOOK = "/webhook/token-of-the-test"
 SLACK = "/slack/token-of-the-test"
 RUNBOOKS = "https://docs.example/runbooks.md"
-ALERTING = {
+ALERT_URLS = {
     "alertWebhookUrl": "http://{}:{}{}".format(*RECEIVER, WEBHOOK),
     "alertSlackUrl": "http://{}:{}{}".format(*RECEIVER, SLACK),
+}
+"""The secret settings that make a lab stack send its alerts to ``Receiver``."""
+ALERTING = {
     "alertReceiverCidrs": f"{RECEIVER[0]}/32",
     "alertReceiverPorts": str(RECEIVER[1]),
     "alertRunbooks": RUNBOOKS,
 }
-"""The settings that make a lab stack send its alerts to ``Receiver``."""
+"""The plain settings that go with ``ALERT_URLS``."""
 
 
 class Receiver(LocalServer):

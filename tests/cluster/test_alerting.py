@@ -13,7 +13,7 @@ from lab.clients.shell import Shell
 from lab.kubernetes.nodes import CONTROL
 from tests.cluster.clients import Stack
 from tests.cluster.docs_reader import DocsReader
-from tests.cluster.monitoring import ALERTING, RUNBOOKS, WEBHOOK, Prometheus, Receiver
+from tests.cluster.monitoring import ALERT_URLS, ALERTING, RUNBOOKS, WEBHOOK, Prometheus, Receiver
 from tests.cluster.outages import Lab
 from tests.common.clients import wait_for
 
@@ -35,8 +35,11 @@ def receiver() -> Iterator[Receiver]:
 @pytest.fixture
 def with_receivers(stack: Stack, tmp_path: Path) -> Iterator[None]:
     """Adds Alertmanager to the running stack, and removes it afterwards."""
+    configured = stack.with_settings(tmp_path / "alerting.yaml", **ALERTING)
+    for key, url in ALERT_URLS.items():
+        configured.pulumi("config", "set", "--secret", f"eco2:{key}", url)
     try:
-        stack.with_settings(tmp_path / "alerting.yaml", **ALERTING).update()
+        configured.update()
         yield
     finally:
         stack.update()
