@@ -192,7 +192,11 @@ class _SentinelGroup:
         spec.pod_management_policy = pod_management_policy
         metadata = metadata_of(pods.name, pods.namespace, self.name, kind.component)
         opts = pulumi.ResourceOptions(parent=self.parent, depends_on=needed)
-        stateful_set = declare_stateful_set(pods.name, self.name, self.args, kind, spec, opts)
+        args = self.args
+        if kind.component == SENTINEL:
+            # Sentinels hold no data, and a switch to one Redis deletes them.
+            args = replace(args, storage=replace(args.storage, protect_data=False))
+        stateful_set = declare_stateful_set(pods.name, self.name, args, kind, spec, opts)
         one_at_a_time(pods.name, metadata, pod_labels, self._child_options())
         return stateful_set
 

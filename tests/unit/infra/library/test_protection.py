@@ -88,3 +88,12 @@ def test_users_own_option_still_protects() -> None:
         lambda: Redis("cache", cluster=PINNED, opts=pulumi.ResourceOptions(protect=True)), {"eco2:unprotect": "cache"}
     )
     assert stack.one("StatefulSet", "cache").protected
+
+
+def test_switch_to_a_single_redis_removes_nothing_protected() -> None:
+    def list_protected(high_availability: bool) -> set[tuple[str, str]]:
+        stack = record(lambda: Redis("cache", cluster=PINNED, high_availability=high_availability))
+        return {(item.inputs["kind"], item.metadata["name"]) for item in stack.resources if item.protected}
+
+    assert ("StatefulSet", "cache") in list_protected(True)
+    assert list_protected(True) == list_protected(False)
