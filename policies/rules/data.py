@@ -76,7 +76,7 @@ def protect_data(stack: Stack, kinds: list[str]) -> Violations:
     """Pulumi refuses to delete a resource if that would delete data.
 
     A later update is meant to delete whatever ``eco2:unprotect`` names, and a single PostgreSQL whose data are being
-    moved. Eco²'s Redis Sentinels hold no data.
+    moved. Eco²'s Redis Sentinels need no protection, because they hold no data.
     """
     annotations = {
         space: as_mapping(known_or_none(space.get("metadata.annotations")))
@@ -86,15 +86,16 @@ def protect_data(stack: Stack, kinds: list[str]) -> Violations:
     leaving = {f"StatefulSet {space.object_name}/postgres" for space in moving}
     shared = {space.title for space, found in annotations.items() if SHARED in found}
     maybe_shared = {space.title for space in annotations if space.get("metadata.annotations") is UNKNOWN}
-    sentinels = {workload.title for workload in stack.resources_of_kind("StatefulSet") if _runs_sentinels(workload)}
-    exempt = leaving | shared | maybe_shared | sentinels
+    exempt = leaving | shared | maybe_shared
     for resource in stack.resources_of_kind(*kinds):
-        if not (resource.protected or _is_named_for_deletion(resource) or resource.title in exempt):
+        if resource.protected or _is_named_for_deletion(resource) or resource.title in exempt:
+            continue
+        if not _runs_sentinels(resource):
             yield resource.make_violation("protect", "true", False)
 
 
-def _runs_sentinels(workload: Resource) -> bool:
-    return workload.is_eco2 and workload.labels.get(COMPONENT) == "sentinel"
+def _runs_sentinels(resource: Resource) -> bool:
+    return resource.is_eco2 and resource.kind == "StatefulSet" and resource.labels.get(COMPONENT) == "sentinel"
 
 
 def _is_named_for_deletion(resource: Resource) -> bool:

@@ -4,8 +4,9 @@ from typing import Any
 
 import pytest
 
+from policies.celery_apps import COMPONENT
 from policies.resources import Resource
-from tests.common.policies.pack import Case, kubernetes
+from tests.common.policies.pack import Case, kubernetes, make_resource, messages
 
 NODES = {"nodes": {"other": "2"}, "cpu": {"other": "1"}, "memory": {"other": "1Gi"}}
 
@@ -55,9 +56,22 @@ CASES = [
         (kubernetes("StatefulSet", "redis", {}),),
         "StatefulSet scan/redis: protect is false",
     ),
+    Case(
+        "protect-data",
+        (kubernetes("StatefulSet", "cache", {}, labels={COMPONENT: "sentinel"}),),
+        (kubernetes("StatefulSet", "cache", {}, labels={COMPONENT: "redis"}),),
+        "StatefulSet scan/cache: protect is false",
+    ),
 ]
 
 
 @pytest.mark.parametrize("case", CASES, ids=str)
 def test_capacity_rules_block_only_violations(case: Case) -> None:
     case.check()
+
+
+def test_users_own_sentinels_need_protection() -> None:
+    token = "kubernetes:apps/v1:StatefulSet"
+    properties = {"metadata": {"name": "cache", "labels": {COMPONENT: "sentinel"}}}
+    own = make_resource(token, "cache", properties, urn=f"urn:pulumi:prod::shop::{token}::cache")
+    assert messages("protect-data", own)
