@@ -21,6 +21,7 @@ _MAX_SILENCES = 20
 _IDLE_SECONDS = 3.0
 """How long to wait for other readers. The broker needs a moment to take back the messages of a closed channel."""
 _POLL_SECONDS = 0.05
+_REQUEUE_POLL_SECONDS = 0.005
 _SMALL_BYTES = 4 * 2**20
 """The amount that may be downloaded ahead of need."""
 _HEADER_BYTES = 1000
@@ -56,7 +57,7 @@ class _Consumer:
     queue: str
     tag: str
     held: int = 0
-    """The number of messages that it has received and not acknowledged."""
+    """The number of messages that this consumer has received and not acknowledged."""
 
 
 class Reader:
@@ -108,14 +109,13 @@ class Reader:
         # A channel holds back acknowledgements while a quorum queue is busy. Cancelling sends them.
         for channel, consumer in self._consumers.items():
             channel.basic_cancel(consumer.tag)
-        holders: dict[str, list[Any]] = {queue: [] for queue in self._sources}
+        holders: dict[str, deque[Any]] = {queue: deque() for queue in self._sources}
         for channel, consumer in self._consumers.items():
             if consumer.held:
                 holders[consumer.queue].append(channel)
             else:
                 channel.close()
-        for queue, channels in holders.items():
-            _close_in_order(channels, queue)
+        _close_in_order(holders)
 
     def _count_when_idle(self, queue: str) -> int:
         deadline = time.monotonic() + _IDLE_SECONDS
@@ -179,24 +179,27 @@ class Reader:
         source.credit += prefetch
 
 
-def _close_in_order(channels: list[Any], queue: str) -> None:
-    """Closes each channel when the queue has taken back the messages of the one before.
+def _close_in_order(holders: dict[str, deque[Any]]) -> None:
+    """Closes each queue's channels one at a time, and waits until the queue has requeued each channel's messages.
 
-    The broker confirms a close before that happens. Until then, a quorum queue counts the cancelled consumer.
+    The broker confirms a close before it requeues them. The queues take turns, so that their waits overlap.
     """
-    is_only_reader = True
-    for index, channel in enumerate(channels):
-        if index and is_only_reader:
-            is_only_reader = _wait_for_fewer_consumers(channel, queue, at_most=len(channels) - index)
-        channel.close()
+    unordered: set[str] = set()
+    while any(holders.values()):
+        for channels in filter(None, holders.values()):
+            channels.popleft().close()
+        deadline = time.monotonic() + _IDLE_SECONDS
+        for queue, channels in holders.items():
+            if channels and queue not in unordered and not _wait_until_requeued(queue, channels, deadline):
+                unordered.add(queue)
 
 
-def _wait_for_fewer_consumers(channel: Any, queue: str, at_most: int) -> bool:
-    deadline = time.monotonic() + _IDLE_SECONDS
-    while channel.queue_declare(queue, passive=True).consumer_count > at_most:
+def _wait_until_requeued(queue: str, open_channels: deque[Any], deadline: float) -> bool:
+    """A quorum queue counts a cancelled consumer until it has requeued that consumer's messages."""
+    while open_channels[0].queue_declare(queue, passive=True).consumer_count > len(open_channels):
         if time.monotonic() > deadline:
             return False
-        time.sleep(_POLL_SECONDS)
+        time.sleep(_REQUEUE_POLL_SECONDS)
     return True
 
 
