@@ -48,11 +48,11 @@ def add_changes(report: Report, events: Events) -> None:
     # A failed preview may lack resources, which would look like missing queues.
     is_complete = not events.errors and Section.REFUSED not in report.entries
     if is_complete and any(step.operation != "same" for step in steps):
-        old = Stack(tuple(_to_resource(step, step.old) for step in steps if step.old))
-        new = Stack(tuple(_to_resource(step, step.new) for step in steps if step.new))
+        old = Stack(tuple(to_resource(step, step.old) for step in steps if step.old))
+        new = Stack(tuple(to_resource(step, step.new) for step in steps if step.new))
         _add_problems(report, events, old, new)
         _add_lines(report, _LOSS, _list_new_discards(old, new))
-        retained = [_to_resource(step, step.old) for step in steps if _is_retained(step)]
+        retained = [to_resource(step, step.old) for step in steps if _is_retained(step)]
         queues.add_changes(report, events.steps, old, Stack((*new.resources, *retained)) if retained else new)
     failed = {error.urn for error in events.errors}
     for step in steps:
@@ -60,7 +60,7 @@ def add_changes(report: Report, events: Events) -> None:
             _add_impossible_update(report, step)
 
 
-def _to_resource(step: Step, inputs: Json) -> Resource:
+def to_resource(step: Step, inputs: Json) -> Resource:
     properties = Properties(partial(unwrap_properties, inputs))
     resource = Resource(step.type, step.urn.rpartition("::")[2], step.urn, properties)
     resource.provider = (step.provider or step.old_provider).rpartition("::")[0]
@@ -117,8 +117,8 @@ def _list_new_discards(old: Stack, new: Stack) -> Iterator[str]:
 
 def _add_impossible_update(report: Report, step: Step) -> None:
     """The operator's webhook refuses these. Without it, the broker refuses them, or keeps the old object too."""
-    old = _to_resource(step, step.old)
-    new = _to_resource(step, step.new)
+    old = to_resource(step, step.old)
+    new = to_resource(step, step.new)
     if new.kind not in DEFAULTS or new.is_patch:
         return
     fields = [
