@@ -8,6 +8,8 @@ from .queues import pattern_matches
 
 STRANGER = "nobody.has.this-name_0"
 """A name that only a wildcard pattern would match."""
+_RESERVED_STRANGER = f"amq.{STRANGER}"
+"""The workers of a ``CeleryApp`` bind every queue of their vhost, so they may write to any unreserved name."""
 _WILDCARD = re.compile(r"(?<!\\)\.[*+]")
 _LEADING_WILDCARD = re.compile(r"^[(^]*\.[*+]")
 
@@ -33,7 +35,8 @@ def forbid_wildcard_permissions(permission: Resource) -> Violations:
         path = f"spec.permissions.{operation}"
         pattern = permission.get(path, "")
         has_wildcard = (_WILDCARD if needs_names else _LEADING_WILDCARD).search(str(pattern))
-        if has_wildcard or (pattern and pattern_matches(pattern, STRANGER)):
+        stranger = _RESERVED_STRANGER if permission.is_in_celery_app and operation == "write" else STRANGER
+        if has_wildcard or (pattern and pattern_matches(pattern, stranger)):
             yield permission.make_violation(path, "the names that the service uses, anchored by ^( and )$")
         elif pattern and not str(pattern).startswith("^"):
             yield permission.make_violation(path, "a pattern that begins with ^")

@@ -198,6 +198,9 @@ def test_broker_users_have_least_privilege(shop: Shop) -> None:
         (publisher, "queue_delete", "celery"),
         (publisher, "basic_get", dead_letter_queue("celery")),
         (worker, "basic_get", "reports"),
+        (worker, "queue_purge", "reports"),
+        (worker, "queue_delete", "reports"),
+        (worker, "queue_delete", dead_letter_queue("reports")),
         (worker, "queue_delete", "celery"),
         (worker, "exchange_delete", vhost.TASKS),
     ]

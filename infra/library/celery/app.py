@@ -422,9 +422,7 @@ class CeleryApp(pulumi.ComponentResource):
         )
 
     def _run_workers(self, name: str, worker: Worker) -> Workload:
-        secrets, needed = self._declare_credentials(
-            worker_permissions(name, self.namespace, worker.queues, self.queues)
-        )
+        secrets, needed = self._declare_credentials(worker_permissions(name, self.namespace, worker.queues))
         workload = Workload(
             name, pods.build_worker_args(self._plan, name, worker, secrets), self._child_options(*needed)
         )

@@ -39,6 +39,9 @@ _CONTROL = (
 """The exchanges and queues that ``celery inspect``, ``revoke`` and events use."""
 _OWN_CONTROL = (r"[^@]+@[^@]+\.celery\.pidbox",)
 """The queue on which a worker receives commands."""
+_ANY_QUEUE = rf"(?!amq\.|dlq\.|{UNROUTED}$)[\w:.-]+"
+"""Every name that a ``Worker``'s queue can have. ``check_queue_names`` reserves the excluded ones."""
+_ANY_DEAD_LETTERS = r"dlq\.[\w:.-]+"
 
 
 def worker_queues(workers: Iterable[Worker]) -> list[str]:
@@ -97,13 +100,13 @@ def _max_unacked_seconds(queues: int, prefetch: int, task_seconds: int) -> int:
     return max(queues * prefetch * task_seconds + _SPARE_SECONDS, _MIN_TIMEOUT_SECONDS)
 
 
-def worker_permissions(
-    name: str, namespace: pulumi.Input[str], own_queues: Sequence[str], queues: Sequence[str]
-) -> Rights:
-    """Returns permissions to consume only the ``own_queues`` queues, and to delete none of the app's queues.
+def worker_permissions(name: str, namespace: pulumi.Input[str], own_queues: Sequence[str]) -> Rights:
+    """Returns permissions to consume only ``own_queues``, and to delete none of the app's queues.
+
+    They name no other worker's queue, because RabbitMQ closes a user's connections when its permissions change.
 
     Every worker may read all dead letters, so that they can be retried while their own workers are scaled to zero.
-    Every worker also binds all ``queues`` to the delay exchange, which requires write permission on the queues and read
+    Every worker also binds all queues to the delay exchange, which requires write permission on the queues and read
     permission on the exchange. It publishes the dead letter of a killed task without ``acks_late`` itself.
     """
     celery_internal = (*_DELAYS, *_CONTROL, *_OWN_CONTROL)
@@ -111,8 +114,8 @@ def worker_permissions(
         name=name,
         namespace=namespace,
         configure=any_of((), celery_internal),
-        write=any_of((TASKS, DEAD, *queues), celery_internal),
-        read=any_of((TASKS, *own_queues, *map(dead_letter_queue, (*queues, UNROUTED))), celery_internal),
+        write=any_of((TASKS, DEAD), (_ANY_QUEUE, *celery_internal)),
+        read=any_of((TASKS, *sorted(own_queues)), (_ANY_DEAD_LETTERS, *celery_internal)),
     )
 
 

@@ -159,7 +159,7 @@ class Shop:
         if isinstance(process, Beat):
             permissions = vhost.publisher_permissions("shop-beat", "shop", control=True)
         else:
-            permissions = vhost.worker_permissions("-".join(("shop", *process.queues)), "shop", process.queues, QUEUES)
+            permissions = vhost.worker_permissions("-".join(("shop", *process.queues)), "shop", process.queues)
         return self.login(permissions) | processes.build_env_variables("shop", process)
 
     @contextmanager

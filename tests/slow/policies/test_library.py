@@ -197,6 +197,8 @@ INTERNET = "spec.egress.3"
         ("Policy", "celery", "spec.definition.delivery-limit", ..., "require-work-queue-limits"),
         ("Policy", f"{DEAD}celery", "spec.definition.delivery-limit", 10, "require-archives"),
         ("Permission", WORKERS, "spec.permissions.read", ".*", "forbid-wildcard-permissions"),
+        ("Permission", WORKERS, "spec.permissions.read", r"^([\w.-]+)$", "forbid-wildcard-permissions"),
+        ("Permission", WORKERS, "spec.permissions.write", r"^([\w.-]+)$", "forbid-wildcard-permissions"),
         ("Permission", WORKERS, "spec.permissions.read", "^(celery)$", "require-rights-for-work"),
         ("Deployment", WORKERS, "spec.template.spec.terminationGracePeriodSeconds", 90, "require-grace-periods"),
         ("Deployment", "shop-beat", "spec.replicas", 2, "keep-single-pods"),
