@@ -70,6 +70,7 @@ def configure_broker(lines: str) -> Edit:
 
 
 NEW_QUEUE = edit(PROGRAM, '"5s")]', '"5s"), Queue(name="mails", bindings={"events": ["mail.*"]})]')
+NEW_WORKER = edit(PROGRAM, REPORTS_WORKER, REPORTS_WORKER + REPORTS_WORKER.replace("reports", "mails"))
 LOAD_BALANCER = edit(BROKER, '"delayStartSeconds":', '"service": {"type": "LoadBalancer"}, "delayStartSeconds":')
 
 ORDINARY: dict[str, tuple[str, list[Edit]]] = {
@@ -85,6 +86,13 @@ ORDINARY: dict[str, tuple[str, list[Edit]]] = {
         "stack",
         [edit(ALERTS, '"eco2-load":', '"own": [replace(target_down(["auth"]), name="AuthDown")], "eco2-load":')],
     ),
+    "probe": ("django", [edit(PROGRAM, 'health_path="/"', 'health_path="/healthz"')]),
+    "worker options": ("django", [edit(PROGRAM, "Worker(", 'Worker(concurrency=4, longest_task="45m", replicas=2, ')]),
+    "worker with a new queue": ("celery", [NEW_WORKER]),
+    "consumer": ("queues", [NEW_QUEUE, add(MAILER)]),
+    "own workload": ("queues", [add(OWN_WORKLOAD)]),
+}
+WIDENING: dict[str, tuple[str, list[Edit]]] = {
     "step": ("stack", [edit("app/topology.py", STEPS, '(VISION, scan_step("scan.brightness"), RULE, ANSWER)')]),
     "step with a worker": (
         "stack",
@@ -98,13 +106,10 @@ ORDINARY: dict[str, tuple[str, list[Edit]]] = {
             add(CHECK_WORKER),
         ],
     ),
-    "probe": ("django", [edit(PROGRAM, 'health_path="/"', 'health_path="/healthz"')]),
-    "worker options": ("django", [edit(PROGRAM, "Worker(", 'Worker(concurrency=4, longest_task="45m", replicas=2, ')]),
     "more queues for a worker": ("celery", [edit(PROGRAM, '["celery"]', '["celery", "reports", "mail"]')]),
     "queue": ("queues", [NEW_QUEUE, edit(PROGRAM, 'consumes=["invoices"]', 'consumes=["invoices", "mails"]')]),
-    "consumer": ("queues", [NEW_QUEUE, add(MAILER)]),
-    "own workload": ("queues", [add(OWN_WORKLOAD)]),
 }
+"""Ordinary edits that add a queue to the permissions of an existing user."""
 RISKY: dict[str, tuple[str, str, list[Edit]]] = {
     "load balancer": ("Blocked", "forbid-public-services: RabbitmqCluster", [LOAD_BALANCER]),
     "password": (
@@ -179,10 +184,12 @@ def preview(repositories: dict[str, Repository], tmp_path_factory: pytest.TempPa
 
 
 def create(folder: Path, example: str) -> Repository:
-    if example != "stack":
-        return create_repository(folder, example)
-    repository = create_checkout(folder)
-    shutil.copytree(ROOT / ".github", folder / ".github")
+    if example == "stack":
+        repository = create_checkout(folder)
+        shutil.copytree(ROOT / ".github", folder / ".github")
+    else:
+        repository = create_repository(folder, example)
+    settings(rabbitmqImage=f"rabbitmq:4.3.9-management{DIGEST}")(repository)
     repository.shell(COMMIT)
     return repository
 
@@ -190,6 +197,15 @@ def create(folder: Path, example: str) -> Repository:
 @pytest.mark.parametrize("name", ORDINARY)
 def test_ordinary_edit_is_ok(preview: Preview, name: str) -> None:
     assert preview(*ORDINARY[name]).startswith("OK")
+
+
+@pytest.mark.parametrize("name", WIDENING)
+def test_new_queue_of_an_existing_user_needs_a_review_only_for_its_connections(preview: Preview, name: str) -> None:
+    report = preview(*WIDENING[name])
+    assert report.startswith("Review carefully")
+    assert "disconnect User " in report
+    labels = set(re.findall(r"\d+ ([a-z ]+)[,.]", report.splitlines()[0].partition("Changes:")[2]))
+    assert labels - {"rerouted", "to build", "restarting", "other", "advisory"} == {"disruptive"}
 
 
 @pytest.mark.parametrize("name", RISKY)
@@ -204,7 +220,7 @@ def test_risky_edit_is_blocked_or_needs_a_review(preview: Preview, name: str) ->
 @pytest.mark.parametrize(
     ("example", "edits"),
     [
-        ("celery", [edit(PROGRAM, REPORTS_WORKER, REPORTS_WORKER + REPORTS_WORKER.replace("reports", "mails"))]),
+        ("celery", [NEW_WORKER]),
         ("queues", [NEW_QUEUE, add(MAILER)]),
     ],
 )

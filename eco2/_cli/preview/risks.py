@@ -11,6 +11,7 @@ from eco2._cli.preview import (
     advisories,
     alerts,
     applications,
+    connections,
     dashboards,
     data,
     differences,
@@ -60,6 +61,7 @@ def add_changes(report: Report, events: Events, *, has_stand_ins: bool = False) 
         if not (is_compared or (is_default_provider(step.urn) and step.operation in ("create", "delete"))):
             _add_step(report, step, steps, is_stand_in=has_stand_ins and not step.is_kubernetes)
     disruptions.add_changes(report, [step for step in steps if step.urn not in failed])
+    connections.add_changes(report, changed, steps)
     irreversible.add_changes(report, changed)
     advisories.add_advisories(report, events, changed)
     if not events.errors and (outputs := report.format_changes(differences.diff_values(*events.outputs))):

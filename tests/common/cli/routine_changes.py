@@ -21,9 +21,15 @@ def below(parent: str, *steps: Step) -> list[Step]:
     return [replace(child, urn=child.urn.replace("::shop::", f"::shop::{parent}$")) for child in steps]
 
 
+def lenient_broker() -> Step:
+    """Returns the broker of ``reading``. Its series keeps a user's connections when the permissions change."""
+    return same("rabbitmq.com/v1beta1:RabbitmqCluster", {"spec": {"image": "rabbitmq:4.2.9"}}, "mq")
+
+
 def reading(user: str, old: list[str] | None, new: list[str] | str) -> Step:
+    spec = {"user": user, "rabbitmqClusterReference": {"name": "mq"}}
     old_inputs, new_inputs = (
-        {"spec": {"user": user, "permissions": {"read": names if isinstance(names, str) else any_of(names or [])}}}
+        {"spec": {**spec, "permissions": {"read": names if isinstance(names, str) else any_of(names or [])}}}
         for names in (old, new)
     )
     return step("update" if old else "create", PERMISSION, old and old_inputs, new_inputs, user)

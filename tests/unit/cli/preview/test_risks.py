@@ -145,8 +145,9 @@ def test_update_goes_into_its_section(kind: str, old: Any, new: Any, expected: S
     ],
 )
 def test_only_a_wider_permission_is_new(kind: str, wide: Any, narrow: Any) -> None:
-    assert report_of(step("update", kind, wide, narrow)).entries.keys() == {Section.NOT_ROUTINE}
-    assert report_of(step("update", kind, narrow, wide)).entries.keys() == {Section.ACCESS}
+    closes = {Section.DISRUPTIONS} if kind == PERMISSION else set()
+    assert report_of(step("update", kind, wide, narrow)).entries.keys() == {Section.NOT_ROUTINE, *closes}
+    assert report_of(step("update", kind, narrow, wide)).entries.keys() == {Section.ACCESS, *closes}
 
 
 def test_change_within_a_secret_network_policy_needs_a_review() -> None:

@@ -8,7 +8,7 @@ import pytest
 from eco2._cli.preview.report import Section
 from eco2._engine.events import Step
 from eco2._engine.markers import SECRET, SPECIAL
-from tests.common.cli.routine_changes import CELERY_APP, DEPLOYMENT, QUEUE, below, reading, same
+from tests.common.cli.routine_changes import CELERY_APP, DEPLOYMENT, QUEUE, below, lenient_broker, reading, same
 from tests.common.cli.steps import nest, pod, report_of, step
 
 STATEFUL_SET = "apps/v1:StatefulSet"
@@ -269,7 +269,7 @@ def test_only_the_usual_permissions_of_a_new_queue_or_worker_are_ok(
         replace(reading("worker", ["orders"], ["orders"]), operation="same"),
         permission,
     )
-    assert is_ok(*steps) == expected
+    assert is_ok(lenient_broker(), *steps) == expected
 
 
 def test_neighbour_with_the_same_rules_does_not_excuse_a_role() -> None:

