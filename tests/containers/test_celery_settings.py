@@ -280,6 +280,7 @@ app.conf.update(
     broker_native_delayed_delivery_queue_type="classic",
 )
 app.task(name="export", queue="reports", time_limit=900)(now.run)
+app.task(name="summary", queue="reports", soft_time_limit=120)(now.run)
 app.task(name="elsewhere", queue="celery", time_limit=900)(now.run)
 app.task(name="mail.send")(now.run)
 signals.celeryd_after_setup.connect(lambda **_: app.amqp.queues.select_add("extra"), weak=False)
@@ -292,6 +293,7 @@ os.getuid = os.geteuid = os.getgid = os.getegid = lambda: 2**31 - 2
         "This worker does not consume the queue 'extra'",
         "task_time_limit is 43200 s, but this Worker's longest_task is 20 s",
         "The time_limit of export is 900 s",
+        "The soft_time_limit of summary is 120 s",
         "task_default_queue names the queue 'default', which has no workers",
         r"task_routes\[.*mail.* names the queue 'mail'",
         "This image's Python does not load the hook",

@@ -86,12 +86,11 @@ def _drop_added_queues(app: Any, own_queues: set[str]) -> Iterator[str]:
 
 def _check_time_limits(app: Any) -> Iterator[str]:
     longest = int(os.environ["ECO2_LONGEST_TASK_SECONDS"])
-    general = app.conf.task_time_limit
-    limits = {"task_time_limit": general, "task_soft_time_limit": app.conf.task_soft_time_limit}
+    limits = {"task_time_limit": app.conf.task_time_limit, "task_soft_time_limit": app.conf.task_soft_time_limit}
     for name, task in _list_app_tasks(app).items():
-        runs_here = _get_task_queue(app, name, task) in (None, *app.amqp.queues.consume_from)
-        if runs_here and task.time_limit != general:
+        if _get_task_queue(app, name, task) in (None, *app.amqp.queues.consume_from):
             limits[f"The time_limit of {name}"] = task.time_limit
+            limits[f"The soft_time_limit of {name}"] = task.soft_time_limit
     for source, seconds in limits.items():
         if seconds and seconds > longest:
             yield (

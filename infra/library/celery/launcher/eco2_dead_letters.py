@@ -15,6 +15,7 @@ from operator import itemgetter
 from typing import Any
 
 import click
+import eco2_call_limits  # type: ignore[import-not-found]
 import eco2_printing  # type: ignore[import-not-found]
 import eco2_reading  # type: ignore[import-not-found]
 import eco2_selection  # type: ignore[import-not-found]
@@ -146,6 +147,8 @@ class _Search:
         headers = {
             key: value for key, value in (message.headers or {}).items() if not key.startswith(_BROKER_HEADER_PREFIXES)
         }
+        # The task's own limits may have been raised since it was sent.
+        headers["timelimit"] = eco2_call_limits.read_call_limits(headers)
         # A worker would discard a task that has expired.
         message.properties["application_headers"] = {**headers, "expires": None}
         message.properties.pop("expiration", None)

@@ -1,4 +1,4 @@
-"""Applies ``eco2_settings`` when a process imports Celery.
+"""Applies ``eco2_settings`` and the patches of Celery when a process imports it.
 
 Every Python process of a pod loads this module. It imports neither Celery nor sockets or threads, so that other
 programs start as fast as before and gevent can still patch first.
@@ -13,7 +13,7 @@ from importlib.machinery import ModuleSpec, PathFinder
 from importlib.util import module_from_spec
 from types import ModuleType
 
-_OLDEST_CELERY = (5, 5)
+OLDEST_CELERY = (5, 5)
 """The first version that delays tasks in quorum queues."""
 
 
@@ -39,25 +39,39 @@ def import_shadowed_module(name: str) -> None:
 class _Finder:
     @staticmethod
     def find_spec(name: str, path: Sequence[str] | None = None, target: object = None) -> ModuleSpec | None:
-        spec = PathFinder.find_spec(name, path) if name == "celery.app" else None
+        spec = PathFinder.find_spec(name, path) if name in _PATCHES else None
         if spec is None or spec.loader is None:
             return None
         execute = spec.loader.exec_module
 
-        def execute_and_configure(module: ModuleType) -> None:
+        def execute_and_patch(module: ModuleType) -> None:
             _check_version()
             execute(module)
-            import eco2_settings  # type: ignore[import-not-found]
+            _PATCHES[name](module)
 
-            eco2_settings.install_settings()
-
-        spec.loader.exec_module = execute_and_configure  # type: ignore[method-assign]
+        spec.loader.exec_module = execute_and_patch  # type: ignore[method-assign]
         return spec
+
+
+def _install_settings(_: ModuleType) -> None:
+    import eco2_settings  # type: ignore[import-not-found]
+
+    eco2_settings.install_settings()
+
+
+def _keep_limit_settings_local(module: ModuleType) -> None:
+    """Leaves the time limits in the settings to the worker's pool. Celery 5.7 would send them with every task."""
+    task = module.Task
+    task.from_config = tuple(pair for pair in task.from_config if pair[0] not in ("time_limit", "soft_time_limit"))
+
+
+_PATCHES = {"celery.app": _install_settings, "celery.app.task": _keep_limit_settings_local}
+"""``_install_settings`` cannot import the second module, which needs others that may still be loading."""
 
 
 def _check_version() -> None:
     import celery
 
-    if celery.VERSION[:2] < _OLDEST_CELERY:
-        oldest = ".".join(map(str, _OLDEST_CELERY))
+    if celery.VERSION[:2] < OLDEST_CELERY:
+        oldest = ".".join(map(str, OLDEST_CELERY))
         raise SystemExit(f"The image has Celery {celery.__version__}: install Celery {oldest} or later in it.")

@@ -10,6 +10,7 @@ import json
 import os
 from typing import Any
 
+import eco2_call_limits  # type: ignore[import-not-found]
 import eco2_sending  # type: ignore[import-not-found]
 from celery.app import defaults
 from celery.app.utils import Settings
@@ -46,6 +47,7 @@ def install_settings() -> None:
     _override_settings()
     _override_broker(os.environ.get("ECO2_BROKER_URL") or os.environ["CELERY_BROKER_URL"])
     eco2_sending.install_task_routing(QUEUES)
+    eco2_call_limits.install_recording()
 
 
 def change_defaults(changed: dict[str, Any]) -> None:

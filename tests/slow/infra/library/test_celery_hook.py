@@ -51,6 +51,20 @@ def test_hook_does_nothing_without_the_apps_secret(launcher: Path) -> None:
     assert python(QUEUES, launcher) == "celery\n"
 
 
+@pytest.mark.parametrize("first_import", ["celery", "celery.canvas", "celery.app.task"])
+def test_task_does_not_send_the_time_limits_of_the_settings(launcher: Path, first_import: str) -> None:
+    program = f"""
+import {first_import}
+app = celery.Celery(task_default_queue="mail", task_time_limit=10, task_soft_time_limit=5)
+app.amqp.send_task_message = lambda _, name, message, **options: print(message.headers["timelimit"])
+def work(): pass
+app.task(name="plain")(work).delay()
+app.task(name="own", soft_time_limit=120)(work).delay()
+"""
+    sent = python(program, launcher, **SETTINGS | {"CELERY_BROKER_URL": "memory://"})
+    assert sent.splitlines() == ["[None, None]", "[None, 120]"]
+
+
 def test_hook_mounts_cover_both_python_prefixes() -> None:
     [entry] = [Path(entry).name for entry in sys.path if entry.endswith(".zip")]
     mounts = {mount.mount_path for mount in hook.launcher_mount("launcher").mounts}
