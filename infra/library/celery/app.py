@@ -139,8 +139,7 @@ class CeleryApp(pulumi.ComponentResource):
             name: The app's name, up to 26 characters. It is the prefix of each object's name.
             broker: A ``RabbitMQ``, or the result of ``RabbitMQ.existing``. The app uses the broker's ``cluster``, and
                 its provider unless ``opts`` has one.
-            image: The app's image, with a digest or a tag other than ``latest``. An Output without either gets a
-                warning.
+            image: The app's image, with a digest or a tag other than ``latest``.
             app: The value for ``celery --app``, such as ``"shop.tasks:app"``.
             workers: The worker sets, keyed by names of up to 20 characters. Each becomes the Deployment
                 ``NAME-worker-KEY``. ``None`` means ``{"default": Worker()}``.
@@ -199,7 +198,6 @@ class CeleryApp(pulumi.ComponentResource):
             shared=shared,
             dead_letter_policy=dead_letter_policy or {},
         )
-        checks.check_image_version(resource_name, image)
         servers = [*([] if broker.is_on_any_cluster else [broker]), *plan.stores]
         opts = on_cluster_of(servers, resource_name, opts)
         super().__init__(

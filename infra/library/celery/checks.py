@@ -8,7 +8,7 @@ from pathlib import PurePosixPath
 import pulumi
 from pulumi_kubernetes.core import v1 as core
 
-from ..engine.checks import FIXED_VERSION, check_image, check_strings, is_floating
+from ..engine.checks import check_strings
 from ..engine.errors import SettingsError
 from ..engine.inputs import when_known
 from ..kubernetes.resources import amount
@@ -37,19 +37,6 @@ _OWN_OPTIONS = {
     "app": ("-A", "--app"),
 }
 """The Celery options that each argument replaces."""
-
-
-def check_image_version(app: str, image: pulumi.Input[str]) -> None:
-    """Requires a fixed version. An Output only gets a warning, because version 0.1.0 deployed it unchecked."""
-
-    def warn_if_floating(known: str) -> None:
-        if is_floating(known):
-            pulumi.log.warn(f"The image of {app} should have {FIXED_VERSION}")
-
-    if isinstance(image, pulumi.Output):
-        image.apply(warn_if_floating)
-    else:
-        check_image("image", image)
 
 
 @when_known

@@ -8,9 +8,10 @@ from dataclasses import dataclass
 import pulumi
 from pulumi_kubernetes.meta.v1 import ObjectMetaArgs
 
+from eco2._routing.placeholders import has_placeholder
 from eco2._routing.series import NEWEST
 
-from ..engine.checks import check_digest, check_integer, check_name, check_strings, check_type
+from ..engine.checks import check_image, check_integer, check_name, check_strings, check_type
 from ..engine.errors import SettingsError
 from ..engine.inputs import InputList, InputMap, accepts_inputs, derive, is_plain, validated
 from ..kubernetes import priority
@@ -131,11 +132,11 @@ class AppPlan:
             checks.check_command("entrypoint", self.entrypoint)
         if is_plain(self.app) and not (isinstance(self.app, str) and _APP.fullmatch(self.app)):
             raise SettingsError(f'app must be what celery --app takes, such as "shop.tasks:app" (got {self.app!r}).')
-        if isinstance(self.image, pulumi.Output):
+        if isinstance(self.image, pulumi.Output) or has_placeholder(self.image):
             return
         if not isinstance(self.image, str) or not re.fullmatch(r"\S+", self.image):
             raise SettingsError(f'image must be a name such as "registry.example/shop:1.4" (got {self.image!r}).')
-        check_digest("image", self.image)
+        check_image("image", self.image)
 
     def _check_workers(self) -> None:
         if not isinstance(self.workers, Mapping) or not self.workers:

@@ -15,9 +15,6 @@ DIGEST = re.compile(r"[^@\s]+@sha256:[0-9a-f]{64}")
 _PASSWORD = re.compile(r"[A-Za-z0-9._~+/=-]{16,}")
 """Matches passwords that need no quoting in a configuration file and are too long to guess from a digest."""
 DNS_LABEL = re.compile(r"[a-z]([a-z0-9-]*[a-z0-9])?")
-FIXED_VERSION = (
-    "a tag other than latest, or a digest: otherwise nodes can run different versions, and you cannot roll back."
-)
 LAST_PORT = 65535
 _DURATION = re.compile(r"(?:([0-9]{1,6})h)?(?:([0-9]{1,6})m)?(?:([0-9]{1,6})s)?")
 _LONGEST_SECONDS = 24 * 3600
@@ -64,13 +61,12 @@ def as_tuple(name: str, values: Sequence[pulumi.Input[str]]) -> tuple[pulumi.Inp
 @when_known
 def check_image(name: str, image: str) -> None:
     """Requires a fixed tag or a digest. An empty string is valid: it selects the image in the operator's manifest."""
-    if is_floating(image):
-        raise SettingsError(f"{name} {image!r} needs {FIXED_VERSION}")
+    if image and "@" not in image and image.rpartition("/")[2].partition(":")[2] in ("", "latest"):
+        raise SettingsError(
+            f"{name} {image!r} needs a tag other than latest, or a digest: otherwise nodes can run different versions, "
+            "and you cannot roll back."
+        )
     check_digest(name, image)
-
-
-def is_floating(image: str) -> bool:
-    return bool(image) and "@" not in image and image.rpartition("/")[2].partition(":")[2] in ("", "latest")
 
 
 def check_digest(name: str, image: str) -> None:

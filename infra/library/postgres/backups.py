@@ -26,7 +26,7 @@ def check_url(name: str, url: str) -> None:
 
 @when_known
 def _check_bucket_url(url: str) -> None:
-    """Only warns about a URL that S3 may accept, because version 0.1.0 deployed an Output unchecked."""
+    """Only warns about a URL that S3 may accept, because backups that are stored there must stay restorable."""
     if _URL.fullmatch(str(url)) or not re.fullmatch(r"s3://[\w.-]{3,}(/.*)?", str(url)):
         check_url("url", url)
     else:

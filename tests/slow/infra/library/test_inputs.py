@@ -231,21 +231,23 @@ def test_placement_passes_outputs_to_the_provider() -> None:
     assert (pod["tolerations"], pod["affinity"]) == ([{"key": "gpu"}], {"podAffinity": {}})
 
 
-@pytest.mark.parametrize(
-    ("program", "warning"),
-    [
-        (lambda: plain_app(image=Output.secret("hidden:latest")), "image of shop should have a tag other than latest"),
-        (lambda: plain_app(image=Output.from_input("hidden")), "image of shop should have a tag other than latest"),
-        (lambda: eco2.Bucket(url=Output.secret("s3://hidden/team+shop")), "url has unusual characters"),
-    ],
-)
-def test_doubtful_output_that_a_release_deployed_gets_a_warning(
-    program: Callable[[], Any], warning: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.mark.parametrize("image", [lambda: Output.secret("hidden:latest"), lambda: Output.from_input("shop")])
+def test_image_output_without_a_fixed_version_is_refused(image: Callable[[], Any]) -> None:
+    with pytest.raises(SettingsError, match="needs a tag other than latest") as refusal:
+        record(lambda: plain_app(image=image()))
+    assert "hidden" not in str(refusal.value)
+
+
+def test_image_may_be_the_placeholder_of_an_offline_preview() -> None:
+    stack = record(lambda: plain_app(image=Output.from_input("unknown-0123456789ab")))
+    assert stack.one("Deployment", "shop-worker-default")
+
+
+def test_unusual_bucket_url_only_gets_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
     warnings: list[str] = []
     monkeypatch.setattr(pulumi.log, "warn", lambda message, *_: warnings.append(message))
-    record(program)
-    assert warning in str(warnings)
+    record(lambda: eco2.Bucket(url=Output.secret("s3://hidden/team+shop")))
+    assert "url has unusual characters" in str(warnings)
     assert "hidden" not in str(warnings)
 
 
