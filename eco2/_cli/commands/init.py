@@ -38,7 +38,7 @@ def _parse_app(text: str) -> str:
 
 
 def run(checkout: Checkout, arguments: Namespace) -> None:
-    from eco2._project import own_app, workflow
+    from eco2._project import celery_requirement, own_app, workflow
     from eco2._project.project import init_project, update_project
 
     folder = arguments.folder
@@ -51,6 +51,7 @@ def run(checkout: Checkout, arguments: Namespace) -> None:
         sys.stderr.write(f"\nNext{location}: run `pulumi install`, and commit the changes.\n")
         return
     if app:
+        sys.stderr.writelines(f"\nwarning: {problem}\n" for problem in celery_requirement.list_unsupported(folder))
         sys.stderr.write(f"\nList your app's queues, processes and stores in {folder / 'stacks' / '__main__.py'}.\n")
     elif example == "stack" and any((folder / name).exists() for name in ("Dockerfile", "pyproject.toml", "manage.py")):
         sys.stderr.write(f"\nThese files deploy Eco²'s own application. {own_app.HINT} instead.\n")
