@@ -20,8 +20,10 @@ PROGRAM = "stacks/__main__.py"
 ENVIRONMENT = 'eval "$(eco2 env)"'
 SECTIONS = ("vhosts", "exchanges", "queues", "bindings", "policies")
 ATTEMPT = """
-import sys
-from app.broker import open_channel
+import logging, sys, warnings
+from app.broker import Publisher, open_channel
+logging.basicConfig(stream=sys.stdout)
+warnings.simplefilter("error", DeprecationWarning)
 try:
     with open_channel() as channel:
         eval(sys.argv[1])
@@ -92,10 +94,15 @@ def test_message_is_retried_dead_lettered_and_replayed(shop: Shop, management: h
 
 
 @pytest.mark.parametrize(
-    "call", ["basic_get('dlq.invoices')", "basic_publish('', 'dlq.invoices', '1')", "queue_delete('invoices')"]
+    "call",
+    [
+        "channel.basic_get('dlq.invoices')",
+        "Publisher(channel).publish('', 'dlq.invoices', b'1', None)",
+        "channel.queue_delete('invoices')",
+    ],
 )
 def test_user_is_refused_beyond_its_declared_rights(shop: Shop, call: str) -> None:
-    command = ("exec", "-n=billing", "deployment/invoicer", "--", "python", "-c", ATTEMPT, f"channel.{call}")
+    command = ("exec", "-n=billing", "deployment/invoicer", "--", "python", "-c", ATTEMPT, call)
     assert "ACCESS_REFUSED" in shop.shell.kubectl(*command)
 
 

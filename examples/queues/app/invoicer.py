@@ -2,13 +2,15 @@
 
 import logging
 import signal
+import sys
 import threading
 from pathlib import Path
+from queue import Empty, SimpleQueue
 
-from pika.adapters.blocking_connection import BlockingChannel
+from pika.adapters.thread_safe_connection import Channel
 from pika.spec import Basic, BasicProperties
 
-from .broker import open_channel
+from .broker import Publisher, open_channel
 
 QUEUE = "invoices"
 MAX_RETRIES = 3
@@ -27,7 +29,9 @@ def write_invoice(event: str, order: int) -> None:
     log.info("%s: wrote the invoice for order %d", event, order)
 
 
-def handle(channel: BlockingChannel, delivery: Basic.Deliver, properties: BasicProperties, body: bytes) -> None:
+def handle(
+    channel: Channel, publisher: Publisher, delivery: Basic.Deliver, properties: BasicProperties, body: bytes
+) -> None:
     headers = properties.headers or {}
     retries = headers.get("retries", 0)
     try:
@@ -40,7 +44,7 @@ def handle(channel: BlockingChannel, delivery: Basic.Deliver, properties: BasicP
         log.warning("retry %d of %d: %s", retries + 1, MAX_RETRIES, error)
         properties.headers = headers | {"retries": retries + 1}
         properties.user_id = None  # RabbitMQ refuses a message that names another user.
-        channel.basic_publish(f"retry.{QUEUE}", delivery.routing_key, body, properties, mandatory=True)
+        publisher.publish(f"retry.{QUEUE}", delivery.routing_key, body, properties)
     channel.basic_ack(delivery.delivery_tag)
 
 
@@ -49,14 +53,22 @@ def main() -> None:
     log.setLevel(logging.INFO)
     stopping = threading.Event()
     signal.signal(signal.SIGTERM, lambda *_: stopping.set())
+    # pika receives messages in another thread. This one handles them, so that it can wait for confirmations.
+    deliveries: SimpleQueue[tuple[Basic.Deliver, BasicProperties, bytes]] = SimpleQueue()
     with open_channel() as channel:
+        publisher = Publisher(channel)
+        channel.add_on_cancel_callback(lambda _: stopping.set())
         channel.basic_qos(prefetch_count=1)
-        for delivery, properties, body in channel.consume(QUEUE, inactivity_timeout=1):
+        channel.basic_consume(QUEUE, lambda _channel, *message: deliveries.put(message))
+        while not stopping.is_set():
+            if not channel.is_open:
+                sys.exit("The channel to the broker was closed.")
             HEARTBEAT.touch()
-            if delivery:
-                handle(channel, delivery, properties, body)
-            if stopping.is_set():
-                break
+            try:
+                message = deliveries.get(timeout=1)
+            except Empty:
+                continue
+            handle(channel, publisher, *message)
 
 
 if __name__ == "__main__":
