@@ -16,7 +16,7 @@ AS_LOCKED := --require-hashes --no-deps -r
 # uv is much faster than pip. It uses the system's certificates, because a corporate proxy may have its own CA.
 UV := $(RUN)/uv --quiet --system-certs pip
 
-# RABBITMQ=4.3 selects the brokers' release series for these targets, as --rabbitmq does for pytest.
+# RABBITMQ=next selects the brokers' release series for these targets, as --rabbitmq does for pytest.
 RABBITMQ :=
 smoke containers test-cluster test-long chaos: export ECO2_LAB_RABBITMQ = $(RABBITMQ)
 
@@ -99,7 +99,7 @@ smoke: $(VENV)/installed ## Test scans from end to end, in containers
 	@$(SMOKE)
 SMOKE := $(RUN)/pytest tests/containers/test_scan.py
 
-test-cluster: preflight ## Run the tests that need root, Go, Kubernetes or Pulumi: make test-cluster [ONLY=network,tls] [RABBITMQ=4.3]
+test-cluster: preflight ## Run the tests that need root, Go, Kubernetes or Pulumi: make test-cluster [ONLY=network,tls] [RABBITMQ=next]
 	@$(MAKE) --no-print-directory --jobs=2 images environment $(if $(ONLY),,opentofu)
 	@$(if $(ONLY),,$(MAKE) --no-print-directory unit WHICH=privileged)
 	@$(MAKE) --no-print-directory dev-cluster-tests $(if $(ONLY),,$(SIDE_BY_SIDE) manifests previews aws)
@@ -161,13 +161,13 @@ privileged-tools: $(RUN)/promtool
 
 # Each process starts its own application. The tests mostly wait, so there can be more processes than cores.
 # tests/containers/conftest.py orders the files.
-containers: $(VENV)/installed browser ## Test the application in containers: make containers [ONLY=scan,page] [RABBITMQ=4.3]
+containers: $(VENV)/installed browser ## Test the application in containers: make containers [ONLY=scan,page] [RABBITMQ=next]
 	@$(RUN)/pytest --durations=15 --numprocesses=3 $(BY_FILE) --no-loadscope-reorder $(CHOSEN) $(call files,containers)
 # A file that ONLY names runs whole, because all of its tests may be long.
 MARK := $(if $(ONLY),,-m 'not long')
 
-next-broker: $(VENV)/installed ## Test scans, Vhost, the broker's settings and `eco2 check` on RabbitMQ 4.3
-	@$(RUN)/pytest --rabbitmq=4.3 $(CHOSEN) $(patsubst %,tests/containers/test_%.py,scan routing_model definitions_loader broker_settings vhost vhost_commands)
+next-broker: $(VENV)/installed ## Test scans, Vhost, the broker's settings and `eco2 check` on the lab's newest RabbitMQ
+	@$(RUN)/pytest --rabbitmq=next $(CHOSEN) $(patsubst %,tests/containers/test_%.py,scan routing_model definitions_loader broker_settings vhost vhost_commands)
 
 plans: previews manifests ## Test the previews and rendered objects of both stacks, without the lab
 
@@ -187,7 +187,7 @@ opentofu:
 sbom: $(VENV)/installed ## Write the app image's software bill of materials (CycloneDX): make sbom [OUT=.lab/sbom/app.cdx.json]
 	@$(RUN)/python -m eco2 sbom $(if $(OUT),--out '$(OUT)')
 
-chaos: preflight $(VENV)/installed ## Inject faults into the lab's prod stack under load, and count losses: make chaos [ONLY=network-cut,redis-kill] [RABBITMQ=4.3]
+chaos: preflight $(VENV)/installed ## Inject faults into the lab's prod stack under load, and count losses: make chaos [ONLY=network-cut,redis-kill] [RABBITMQ=next]
 	@$(RUN)/python -m eco2 chaos --only '$(ONLY)'
 
 bench: preflight $(VENV)/installed $(VENV)-bench/installed ## Benchmark the stack and its alternatives in the lab: make bench [ONLY=chain,burst]

@@ -1,10 +1,14 @@
 """Builds root file systems from Debian packages with mmdebstrap, using this machine's mirror and apt settings."""
 
+import os
 import platform
 import re
 import shlex
+from collections.abc import Collection
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from eco2._base.errors import CliError
 from eco2._base.processes import run
@@ -22,7 +26,7 @@ _FORWARDED_SETTINGS = re.compile(r"Acquire::(http|https|Check-|Retries|ForceIPv)
 
 
 class SeriesUnavailableError(CliError):
-    """Debian no longer has the requested release series of a package."""
+    """Debian does not have the requested release series of a package."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -77,24 +81,39 @@ MINIMAL_RECIPE = repr((SUITE, _UNUSED_FILES))
 """The inputs that determine the minimal file system, except for package versions."""
 
 
-def build_minimal(layer: Path, *options: str, suite: str = SUITE) -> None:
+def build_minimal(layer: Path, *, suite: str = SUITE) -> None:
     """Write a minimal Debian as a tar. All other file systems start from it, which saves most of the work."""
-    _run_mmdebstrap(layer, "--variant=minbase", *options, suite=suite, source=f"deb {_mirror_url()} {suite} main")
+    _run_mmdebstrap(layer, "--variant=minbase", suite=suite, source=f"deb {_mirror_url()} {suite} main")
 
 
-def build_minimal_testing(layer: Path, package: str, series: str) -> str:
-    """Write a minimal Debian testing as a tar, and return the upstream version of ``package`` that it offers.
+def find_testing_version(package: str, series: Collection[str]) -> str:
+    """Return the upstream version of ``package`` in Debian testing.
 
-    Raises ``SeriesUnavailableError`` if that version does not belong to ``series``.
+    Raises ``SeriesUnavailableError`` if that version belongs to none of ``series``.
     """
-    policy = layer.with_suffix(".policy")
-    hook = f"chroot $1 apt-cache policy {package} >{shlex.quote(str(policy))}"
-    build_minimal(layer, f"--customize-hook={hook}", suite=TESTING_SUITE)
-    version = "".join(re.findall(r"Candidate: (?:\d+:)?([\d.]+)", policy.read_text()))
-    if not version.startswith(f"{series}."):
+    version = "".join(re.findall(r"Candidate: (?:\d+:)?([\d.]+)", _read_testing_policy(package)))
+    if not version.startswith(tuple(f"{name}." for name in series)):
         found = f"version {version}" if version else "no version"
-        raise SeriesUnavailableError(f"Debian {TESTING_SUITE} no longer has {package} {series}: it has {found}")
+        raise SeriesUnavailableError(f"Debian {TESTING_SUITE} has no {package} {' or '.join(series)}: it has {found}")
     return version
+
+
+@cache
+def _read_testing_policy(package: str) -> str:
+    """Return what ``apt-cache policy`` prints. The machine's own package lists stay unchanged."""
+    with TemporaryDirectory() as folder:
+        Path(folder, "sources.list").write_text(f"deb {_mirror_url()} {TESTING_SUITE} main\n")
+        Path(folder, "lists", "partial").mkdir(parents=True)
+        settings = {
+            "Dir::Etc::SourceList": f"{folder}/sources.list",
+            "Dir::Etc::SourceParts": os.devnull,
+            "Dir::State::Lists": f"{folder}/lists",
+            "Dir::State::Status": os.devnull,
+            "Dir::Cache": folder,
+        }
+        options = [f"--option={key}={value}" for key, value in settings.items()]
+        run(["apt-get", *options, "--error-on=any", "update"])
+        return run(["apt-cache", *options, "policy", package], environment={"LC_ALL": "C.UTF-8"})
 
 
 def _run_mmdebstrap(layer: Path, *options: str, suite: str = "", source: str = "") -> None:

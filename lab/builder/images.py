@@ -13,17 +13,17 @@ from eco2._base.cache import Cache, content_hash
 from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.parallel import collect_results
-from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT
-from infra.library.rabbitmq.versions import NEWEST_SERIES
+from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT, get_cache_root
 from lab.builder import conda
 from lab.builder.archives import SEARCH_PATH, ImageConfig, write_archive, write_layer
 from lab.builder.debian import (
     CONDA_PREFIX,
     MINIMAL_RECIPE,
+    TESTING_SUITE,
     Account,
     RootFileSystem,
     build_minimal,
-    build_minimal_testing,
+    find_testing_version,
 )
 from lab.builder.dockerfiles import Buildah
 from lab.builder.tools import CLOUDNATIVE_PG_BEFORE, ToolBuilder
@@ -110,8 +110,11 @@ BROKER = "rabbitmq"
 OLD_BROKER = "rabbitmq-before"
 NEXT_BROKER = "rabbitmq-next"
 DEFAULT_SERIES = RABBITMQ.version.rpartition(".")[0]
-NEXT_SERIES = NEWEST_SERIES
-BROKER_BY_SERIES = {DEFAULT_SERIES: BROKER, NEXT_SERIES: NEXT_BROKER}
+TESTING_SERIES = ("4.3", "4.4")
+"""The series that the lab accepts from Debian's testing suite, which has one at a time."""
+NEXT = "next"
+"""Selects whichever of those is available."""
+BROKER_BY_SERIES = {DEFAULT_SERIES: BROKER, **dict.fromkeys((*TESTING_SERIES, NEXT), NEXT_BROKER)}
 SERIES_VARIABLE = "ECO2_LAB_RABBITMQ"
 """The environment variable through which tests select the series of every broker that they start."""
 PROJECT_BASE = "python-slim"
@@ -120,6 +123,7 @@ PROJECT_BASE = "python-slim"
 _KEPT_BUILDS = 3
 _PARALLEL_BUILDS = 2
 _LAYER = "layer.tar"
+_RABBITMQ_PACKAGE = "rabbitmq-server"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -179,17 +183,42 @@ class DockerfileImage:
 Image = DebianImage | NextBrokerImage | ProgramImage | DockerfileImage
 
 
+def read_series_choice() -> str:
+    """Return the RabbitMQ series that the environment names, or ``NEXT``. Raises ``CliError``."""
+    choice = os.environ.get(SERIES_VARIABLE) or DEFAULT_SERIES
+    if choice not in BROKER_BY_SERIES:
+        raise CliError(f"the lab has no RabbitMQ {choice}: choose one of {', '.join(BROKER_BY_SERIES)}")
+    return choice
+
+
 def get_selected_series() -> str:
-    """Return the RabbitMQ series that the environment selects. Raises ``CliError``."""
-    series = os.environ.get(SERIES_VARIABLE) or DEFAULT_SERIES
-    if series not in BROKER_BY_SERIES:
-        raise CliError(f"the lab has no RabbitMQ {series}: choose {' or '.join(BROKER_BY_SERIES)}")
-    return series
+    """Return the series of the brokers that tests start. Raises ``CliError``."""
+    choice = read_series_choice()
+    return find_next_series() if choice == NEXT else choice
+
+
+def find_next_series() -> str:
+    """Return the series of ``NEXT_BROKER``: the chosen one, or else the newest cached one, or else Debian's.
+
+    The cache comes before Debian, so that a running lab keeps its series. Raises ``SeriesUnavailableError``.
+    """
+    if (choice := read_series_choice()) in TESTING_SERIES:
+        return choice
+    cache = Cache(get_cache_root())
+    for series in reversed(TESTING_SERIES):
+        if cache.entry_path(f"images/{NEXT_BROKER}", _hash_next_broker(series)).is_dir():
+            return series
+    return ".".join(find_testing_version(_RABBITMQ_PACKAGE, TESTING_SERIES).split(".")[:2])
+
+
+def _hash_next_broker(series: str) -> str:
+    [image] = (image for image in IMAGES if isinstance(image, NextBrokerImage))
+    return content_hash(image.files.list_build_inputs(), _rabbitmq_config(series).to_document(""))
 
 
 def resolve_image_name(name: str) -> str:
     """Return the name of the image that stands for ``name``. Only the broker's depends on the selected series."""
-    return BROKER_BY_SERIES[get_selected_series()] if name == BROKER else name
+    return BROKER_BY_SERIES[read_series_choice()] if name == BROKER else name
 
 
 def _rabbitmq_config(version: str) -> ImageConfig:
@@ -268,7 +297,7 @@ IMAGES: tuple[Image, ...] = (
     NextBrokerImage(
         name=NEXT_BROKER,
         files=RootFileSystem(
-            packages=("rabbitmq-server", "procps"),
+            packages=(_RABBITMQ_PACKAGE, "procps"),
             account=_RABBITMQ_ACCOUNT,
             finish=" && ".join(_DEBIAN_RABBITMQ_LAYOUT),
         ),
@@ -363,7 +392,7 @@ def select_images(names: Iterable[str]) -> list[Image]:
 
 def _tag_prefix(image: Image) -> str:
     if isinstance(image, NextBrokerImage):
-        return f"{NEXT_SERIES}-"
+        return f"{find_next_series()}-"
     return f"{image.conda_package.version}-" if isinstance(image, DebianImage) and image.conda_package else ""
 
 
@@ -435,7 +464,7 @@ class ImageBuilder:
                 pins = [image.conda_package.sha256] if image.conda_package else []
                 return content_hash(image.files.list_build_inputs(), image.config.to_document(""), *pins)
             case NextBrokerImage():
-                return content_hash(image.files.list_build_inputs(), _rabbitmq_config(NEXT_SERIES).to_document(""))
+                return _hash_next_broker(find_next_series())
             case ProgramImage():
                 paths = (image.path, *image.copies)
                 return content_hash(self._tools.keys[image.source], image.source, *paths, image.config.to_document(""))
@@ -480,8 +509,9 @@ class ImageBuilder:
                 image.files.build_tar(layer, self._ensure_minimal_debian(), added)
                 config = image.config
             case NextBrokerImage():
+                config = _rabbitmq_config(find_testing_version(_RABBITMQ_PACKAGE, [find_next_series()]))
                 with self._cache.temporary_directory() as scratch:
-                    config = _rabbitmq_config(build_minimal_testing(scratch / _LAYER, "rabbitmq-server", NEXT_SERIES))
+                    build_minimal(scratch / _LAYER, suite=TESTING_SUITE)
                     image.files.build_tar(layer, scratch / _LAYER)
             case ProgramImage():
                 write_layer(dict.fromkeys((image.path, *image.copies), self._tools.programs[image.source]), layer)

@@ -11,7 +11,7 @@ import httpx
 import pytest
 
 from eco2._base.paths import Checkout, read_environment
-from lab.builder.images import NEXT_SERIES, SERIES_VARIABLE, get_selected_series
+from lab.builder.images import DEFAULT_SERIES, NEXT, SERIES_VARIABLE, read_series_choice
 from lab.clients.database import find_instance_pods, run_query
 from lab.clients.rewards import RewardRows
 from lab.clients.shell import Shell
@@ -115,10 +115,10 @@ def has_replicated_stores() -> bool:
 
 @pytest.fixture(scope="session", autouse=True)
 def selected_broker(pytestconfig: pytest.Config) -> None:
-    """Prod runs the series that `eco2 setup` chooses. Dev runs the older default, which existing stacks have."""
+    """Prod runs the newest series that the lab has. Dev runs the older one, which existing stacks have."""
     if pytestconfig.getoption("--stack") == "prod" and not os.environ.get(SERIES_VARIABLE):
-        os.environ[SERIES_VARIABLE] = NEXT_SERIES
-    if get_selected_series() == NEXT_SERIES:
+        os.environ[SERIES_VARIABLE] = NEXT
+    if read_series_choice() != DEFAULT_SERIES:
         require_next_broker()
 
 

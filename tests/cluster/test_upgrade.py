@@ -1,8 +1,8 @@
 """A running stack of a release is upgraded to the current code, with data and under load.
 
 The release runs its own program, components and app image. Prod is a project of the last release, whose user runs only
-the commands under "Before you upgrade" in the changelog. A second update moves its RabbitMQ from 4.2 to 4.3, as the
-manual describes. Dev starts from an early release, and the same update moves its RabbitMQ from 4.1 to 4.2.
+the commands under "Before you upgrade" in the changelog. A second update moves its RabbitMQ from 4.2 to a later series,
+as the manual describes. Dev starts from an early release, and the same update moves its RabbitMQ from 4.1 to 4.2.
 """
 
 import json
@@ -27,7 +27,7 @@ from eco2._base.cache import Cache
 from eco2._base.paths import FOLDER, Checkout, get_cache_root, read_environment
 from infra.library.kubernetes.ownership import OWNER
 from lab.builder.building import build_images_in_background, build_tools_in_background
-from lab.builder.images import NEXT_BROKER, OLD_BROKER, ONLY_FOR_ECO2, SERIES_VARIABLE
+from lab.builder.images import NEXT_BROKER, OLD_BROKER, ONLY_FOR_ECO2, SERIES_VARIABLE, find_next_series
 from lab.chaos.clients import PHOTO, SCAN_TIMEOUT_SECONDS
 from lab.chaos.measuring import REWARD_SECONDS, LoadGenerator, count_duplicate_rewards
 from lab.clients.brokers import run_rabbitmqctl
@@ -299,7 +299,7 @@ def test_last_release_upgrades_under_load_by_the_changelog(user: NewUser, tmp_pa
             with stores_restart_once(lab, "rabbitmq"):
                 move_to_next_series(lab, user)
 
-        assert broker_series(lab) == "4.3"
+        assert broker_series(lab) == find_next_series()
         assert running_images(shell, "scan", API) == {user.settings("prod")["appImage"]}
         assert lab.scans.http.get("/openapi.json").json()["info"]["version"] == VERSION
         assert_data_is_protected(shell, "prod", user.run_shell("pulumi stack export").stdout)

@@ -12,7 +12,7 @@ from lab.builder.images import NEXT_BROKER
 
 
 def require_next_broker() -> None:
-    """Builds the lab's image of the next series. If Debian no longer has it, the test is skipped, or fails in CI."""
+    """Builds the lab's image of the next series. If Debian does not have it, the test is skipped, or fails in CI."""
     packages.install_missing(packages.IMAGE_BUILD_PACKAGES)
     try:
         with build_application_images(Checkout.locate_current(), requested=[NEXT_BROKER]) as images:

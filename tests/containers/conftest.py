@@ -11,8 +11,7 @@ import pytest
 from playwright.sync_api import Browser
 
 from eco2._cli.containers.engine import uses_lab_images
-from infra.library.rabbitmq.versions import NEWEST_IMAGE
-from lab.builder.images import NEXT_SERIES, get_selected_series
+from lab.builder.images import DEFAULT_SERIES, NEXT, SERIES_VARIABLE, TESTING_SERIES, read_series_choice
 from lab.clients.rewards import RewardRows
 from tests.common.broker_series import require_next_broker
 from tests.common.clients import Broker, ModelControl, Scans
@@ -66,12 +65,13 @@ def require_privileged_mark(request: pytest.FixtureRequest, monkeypatch: pytest.
 
 @pytest.fixture(scope="session", autouse=True)
 def selected_broker() -> None:
-    if get_selected_series() != NEXT_SERIES:
+    if (choice := read_series_choice()) == DEFAULT_SERIES:
         return
     if uses_lab_images():
         require_next_broker()
     else:
-        os.environ["RABBITMQ_IMAGE"] = NEWEST_IMAGE
+        series = TESTING_SERIES[-1] if choice == NEXT else choice
+        os.environ.update({SERIES_VARIABLE: series, "RABBITMQ_IMAGE": f"rabbitmq:{series}-management"})
 
 
 @pytest.fixture(scope="session")

@@ -13,7 +13,7 @@ from eco2._base.paths import Checkout
 from eco2._cli.containers.application import launch_containers
 from eco2._cli.containers.broker import check_data
 from lab.builder.building import build_application_images
-from lab.builder.images import NEXT_BROKER, OLD_BROKER, SERIES_VARIABLE
+from lab.builder.images import NEXT_BROKER, OLD_BROKER, SERIES_VARIABLE, find_next_series
 from tests.common.broker_series import require_next_broker
 from tests.common.clients import wait_for
 from tests.containers.support.application import Application
@@ -128,7 +128,7 @@ def test_upgrade_to_next_series_boots_with_a_transient_queue(application: Upgrad
         application.run()
         application.wait_until_healthy()
 
-        assert application.version().startswith("4.3.")
+        assert application.version().startswith(f"{find_next_series()}.")
         assert not application.lacks_flags()
         assert {queue: drain_messages(application, queue) for queue in KEPT} == dict.fromkeys(KEPT, BODIES)
         assert application.scans.settle(application.scans.submit(photo))["status"] == "completed"

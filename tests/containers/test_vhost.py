@@ -65,7 +65,7 @@ def test_full_dead_letter_queue_loses_nothing(vhost: LiveVhost) -> None:
 
 def test_redelivery_delay_grows_and_ends_in_a_dead_letter(vhost: LiveVhost) -> None:
     if not vhost.can_delay:
-        pytest.skip("needs --rabbitmq=4.3")
+        pytest.skip("needs --rabbitmq=next")
     deploy_and_publish(vhost, delivery_limit=2, redelivery_delay="1s")
     start = time.monotonic()
     for _ in range(3):
@@ -91,7 +91,7 @@ def receive(channel, queue: str) -> Message:
 
 def test_nack_loop_is_slowed_by_default(vhost: LiveVhost) -> None:
     if not vhost.can_delay:
-        pytest.skip("needs --rabbitmq=4.3")
+        pytest.skip("needs --rabbitmq=next")
     deploy_clients(vhost, invoicer={"consumes": ["invoices"]})
     vhost.publish("events", "order.paid", "42")
     with Connection(vhost.urls["invoicer"]) as connection:

@@ -1,8 +1,11 @@
 import tarfile
+from collections.abc import Callable
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from eco2._base.cache import Cache
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
 from lab.builder import debian, images
@@ -10,7 +13,7 @@ from lab.builder.archives import ImageConfig, write_archive, write_layer
 from lab.builder.debian import Account, RootFileSystem
 from lab.builder.dockerfiles import pip_settings
 from lab.builder.images import BASES, IMAGES, RABBITMQ_UID, DebianImage, DockerfileImage, ProgramImage
-from lab.builder.tools import list_all_tools, list_optional_tools
+from lab.builder.tools import ToolBuilder, list_all_tools, list_optional_tools
 
 
 def test_images_are_listed_after_their_bases() -> None:
@@ -82,19 +85,59 @@ def test_build_gets_the_machines_package_index() -> None:
     assert "find-links" not in settings, "a host folder was passed to the build"
 
 
-@pytest.mark.parametrize(
-    ("candidate", "found"), [("4.4.0-1", "version 4.4.0"), ("4.30.1-1", "4.30"), ("(none)", "no version")]
-)
-def test_series_that_debian_has_dropped_is_reported(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, candidate: str, found: str
+@pytest.fixture
+def offer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str], None]:
+    """Selects the next series with an empty cache, and returns a function that sets Debian's version."""
+    monkeypatch.setattr(images, "get_cache_root", lambda: tmp_path)
+    monkeypatch.setenv(images.SERIES_VARIABLE, images.NEXT)
+    return lambda version: monkeypatch.setattr(debian, "_read_testing_policy", lambda _: f"  Candidate: {version}\n")
+
+
+def find_broker_tag(cache: Path) -> str:
+    with (
+        closing(ToolBuilder(Cache(cache), [])) as tools,
+        closing(images.ImageBuilder(Cache(cache), cache, tools, images.select_images(["rabbitmq"]))) as builder,
+    ):
+        return builder.reference("rabbitmq").rpartition(":")[2]
+
+
+@pytest.mark.parametrize(("version", "series"), [("4.3.6-1", "4.3"), ("1:4.4.2+dfsg-1", "4.4")])
+def test_next_series_follows_debian(offer: Callable[[str], None], tmp_path: Path, version: str, series: str) -> None:
+    offer(version)
+    assert images.get_selected_series() == series
+    assert find_broker_tag(tmp_path).startswith(f"{series}-")
+
+
+def test_cached_series_stays_until_a_later_one_is_built(
+    offer: Callable[[str], None], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    (tmp_path / "layer.policy").write_text(f"rabbitmq-server:\n  Installed: (none)\n  Candidate: {candidate}\n")
-    monkeypatch.setattr(debian, "build_minimal", lambda *_, **__: None)
-    with pytest.raises(debian.SeriesUnavailableError, match=f"no longer has rabbitmq-server 4.3: .*{found}"):
-        debian.build_minimal_testing(tmp_path / "layer", "rabbitmq-server", "4.3")
+    def build_image() -> None:
+        key = images._hash_next_broker(images.get_selected_series())
+        Cache(tmp_path).ensure("images/rabbitmq-next", key, lambda _: None)
+
+    offer("4.3.6-1")
+    build_image()
+    offer("4.4.2-1")
+    assert find_broker_tag(tmp_path).startswith("4.3-")
+
+    with monkeypatch.context() as patch:
+        patch.setenv(images.SERIES_VARIABLE, "4.4")
+        build_image()
+    assert find_broker_tag(tmp_path).startswith("4.4-")
 
 
-@pytest.mark.parametrize(("series", "name"), [("", "rabbitmq"), ("4.2", "rabbitmq"), ("4.3", "rabbitmq-next")])
+@pytest.mark.parametrize(
+    ("candidate", "found"), [("4.5.0-1", "version 4.5.0"), ("4.30.1-1", "4.30"), ("(none)", "no version")]
+)
+def test_unknown_series_in_debian_is_reported(offer: Callable[[str], None], candidate: str, found: str) -> None:
+    offer(candidate)
+    with pytest.raises(debian.SeriesUnavailableError, match=f"has no rabbitmq-server 4.3 or 4.4: .*{found}"):
+        images.get_selected_series()
+
+
+@pytest.mark.parametrize(
+    ("series", "name"), [("", "rabbitmq"), ("4.2", "rabbitmq"), ("4.3", "rabbitmq-next"), ("next", "rabbitmq-next")]
+)
 def test_selected_series_chooses_the_broker_image(monkeypatch: pytest.MonkeyPatch, series: str, name: str) -> None:
     monkeypatch.setenv(images.SERIES_VARIABLE, series)
     assert [image.name for image in images.select_images(["redis", "rabbitmq"])] == [name, "redis"]
@@ -102,5 +145,5 @@ def test_selected_series_chooses_the_broker_image(monkeypatch: pytest.MonkeyPatc
 
 def test_unknown_series_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(images.SERIES_VARIABLE, "5")
-    with pytest.raises(CliError, match=r"no RabbitMQ 5: choose 4\.2 or 4\.3"):
+    with pytest.raises(CliError, match=r"no RabbitMQ 5: choose one of 4\.2, 4\.3"):
         images.select_images(["rabbitmq"])
