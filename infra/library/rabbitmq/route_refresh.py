@@ -11,8 +11,11 @@ queue cannot get the route as arguments.
 import json
 import re
 
-TESTED_SERIES = ("4.2", "4.3")
-"""The timer uses RabbitMQ's internals. Add a series once tests/cluster/test_dead_letter_routes.py passes on it."""
+TESTED_SERIES = ("4.2", "4.3", "4.4")
+"""The timer uses RabbitMQ's internals. Add a series once tests/containers/test_route_refresh.py passes on it.
+
+A change of the timer restarts every cluster of brokers, so announce it in the changelog.
+"""
 
 _PROGRAM = """
 RefreshRoute = fun(Worker) ->

@@ -3,7 +3,7 @@
 from eco2 import Cluster, RabbitMQ
 
 from infra.library.rabbitmq.route_refresh import TESTED_SERIES, build_timer_variables
-from lab.builder.images import BROKER_BY_SERIES
+from lab.builder.images import DEFAULT_SERIES, TESTING_SERIES
 from tests.common.recording import Recording, record
 
 
@@ -24,4 +24,4 @@ def test_component_with_several_brokers_has_the_timer() -> None:
 
 
 def test_lab_can_run_every_series_that_gets_the_timer() -> None:
-    assert set(TESTED_SERIES) == set(BROKER_BY_SERIES)
+    assert set(TESTED_SERIES) == {DEFAULT_SERIES, *TESTING_SERIES}
