@@ -10,6 +10,7 @@ _URI = re.compile(
 )
 _BAD_ESCAPE = re.compile(r"%(?![0-9a-fA-F]{2})")
 _NUMBERS = ("channel_max", "frame_max", "heartbeat", "connection_timeout")
+MECHANISMS = ("plain", "amqplain", "external", "crdemo")
 _NOT_IN_QUERY = ("username", "virtual_host", "host", "port", "ssl_options", "auth_mechanisms", "socket_options")
 
 
@@ -23,6 +24,10 @@ def is_amqp_uri(value: object) -> bool:
     options = (option.partition("=") for option in (uri["query"] or "").split("&"))
     has_valid_port = not uri["port"] or 0 < int(uri["port"]) < 2**16
     return has_valid_port and all(_is_valid_option(name, text) for name, has_value, text in options if has_value)
+
+
+def has_known_mechanisms(uri: str) -> bool:
+    return all(name.lower() in MECHANISMS for name in re.findall(r"[?&]auth_mechanism=([^&#]*)", uri))
 
 
 def _is_valid_option(name: str, text: str) -> bool:

@@ -11,8 +11,9 @@ from typing import Any
 
 from .json_file import Entry, check_values, convert_numbers
 from .objects import Binding, Exchange, Policy, Queue
-from .series import Series, parse_series
+from .series import Series
 from .settings import CLASSIC, QUEUE_TYPES
+from .versions import parse_rabbitmq_version
 
 FIELDS = {
     "exchanges": {"vhost", "name", "type", "durable", "auto_delete", "arguments", "internal"},
@@ -63,9 +64,9 @@ class DefinitionsFile:
 
     @property
     def series(self) -> Series | None:
-        """Ignores the rest of the version, as in ``3.13.x``."""
+        """Ignores a patch release that is not a number, as in ``3.13.x``."""
         version = str(next(filter(None, map(self.root.fields.get, _VERSION_KEYS)), ""))
-        return parse_series(".".join(version.split(".")[:2]))
+        return parse_rabbitmq_version(version) or parse_rabbitmq_version(".".join(version.split(".")[:2]))
 
     @cached_property
     def vhost_names(self) -> set[str]:

@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 
 from .objects import is_invalid_pattern
 from .pcre import Validity, judge_pattern
-from .refusals import format_suggestion
+from .refusals import format_suggestion, suggest_upgrade
 from .series import NEWEST, OLDEST, Series, format_series
 from .settings import Values, find_intended
 
@@ -18,6 +18,7 @@ OBJECT = Values("an object", lambda value: isinstance(value, dict))
 TABLE = Values("an object", lambda value: isinstance(value, dict) or value == [])
 """Erlang writes an empty object as an empty list."""
 SINCE_4_3 = (4, 3)
+SINCE_4_4 = (4, 4)
 
 
 def is_list(value: object) -> bool:
@@ -41,6 +42,7 @@ class Rule:
     effect: str = ""
     """What such a stored value leads to."""
     doubt: str = ""
+    fix: str = ""
     since: Series = OLDEST.series
     until: Series = NEWEST.series
     fields: Sequence["Rule"] = ()
@@ -54,6 +56,7 @@ class Fault(NamedTuple):
     is_missing: bool = False
     depends_on_series: bool = False
     doubt: str = ""
+    fix: str = ""
 
 
 def list_pattern_rules(key: str, *, may_be_list: bool = False) -> list[Rule]:
@@ -103,7 +106,7 @@ def _check_field(fields: Mapping[str, Any], rule: Rule, series: Series, path: st
         text = f"on {format_series(series)}, " * varies + f"{name} must be {rule.values.description}"
         is_refused = not rule.may_load(value)
         effect = f", or {rule.effect}" if rule.effect and not is_refused else ""
-        yield Fault(text + effect, is_refused, depends_on_series=varies, doubt=rule.doubt)
+        yield Fault(text + effect, is_refused, depends_on_series=varies, doubt=rule.doubt, fix=rule.fix)
     elif isinstance(value, dict):
         yield from check_fields(value, rule.fields, series, f"{name}.")
         if not rule.allows_other_fields:
@@ -112,8 +115,11 @@ def _check_field(fields: Mapping[str, Any], rule: Rule, series: Series, path: st
 
 def find_unknown_fields(fields: Mapping[str, Any], rules: Sequence[Rule], series: Series, path: str) -> Iterator[Fault]:
     known = {rule.key for rule in rules if rule.since <= series}
-    later = {rule.key: f" (it needs {format_series(rule.since)})" for rule in rules}
+    later = {rule.key: format_series(rule.since) for rule in rules if rule.key not in known}
     for key in fields:
-        if key not in known:
-            remark = later.get(key) or format_suggestion(find_intended(key, known - fields.keys()))
-            yield Fault(f"there is no field {path}{key}{remark}", depends_on_series=True)
+        text = f"there is no field {path}{key}"
+        if needed := later.get(key):
+            fix = suggest_upgrade(needed, "remove the field")
+            yield Fault(f"{text} (it needs {needed})", depends_on_series=True, fix=fix)
+        elif key not in known:
+            yield Fault(text + format_suggestion(find_intended(key, known - fields.keys())), depends_on_series=True)

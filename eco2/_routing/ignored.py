@@ -21,14 +21,15 @@ from .objects import (
     format_names,
 )
 from .plugins import HASH_ARGUMENTS
-from .refusals import DECLARED_ELSEWHERE, MATCH_MODES, format_suggestion
-from .series import describe_first_series
+from .refusals import DECLARED_ELSEWHERE, MATCH_MODES, format_suggestion, suggest_upgrade
+from .series import find_needed_series
 from .settings import APPLY_TO, QUORUM, STREAM, find_intended
 from .traffic import Traffic
 from .vhost import VhostModel
 
 INTENDED = "that is intended"
 _FOR_OTHER_QUEUES = "the key is meant for other queues"
+_READ_BY_OTHERS = "a plugin or a client reads it"
 _SAFETY_NETS = ("dead-letter-exchange", "alternate-exchange")
 _STORAGE_ARGUMENTS = ("x-queue-type", "x-queue-mode", "x-queue-version", "x-quorum-initial-group-size")
 """Some clients also pass these to their exchanges, where they change no route."""
@@ -159,11 +160,7 @@ def _check_queue_arguments(vhost: VhostModel, queue: Queue) -> Problems:
     for name, value in queue.arguments.items():
         key = name.removeprefix("x-")
         if name not in known:
-            intended = find_intended(name, known)
-            remark = describe_first_series(key, vhost.behaviour) or format_suggestion(intended)
-            text = f"a queue ignores the argument {name}{remark}"
-            doubt = "" if intended or key in _SAFETY_NETS else "a plugin or a client reads it"
-            yield Problem(Cause.IGNORED_ARGUMENT, queue, text, doubt)
+            yield _explain_unknown_argument(vhost, queue, name)
         elif known[name].accepts_any_argument and not known[name].values.accepts(value):
             yield Problem(
                 Cause.IGNORED_ARGUMENT,
@@ -182,6 +179,16 @@ def _check_queue_arguments(vhost: VhostModel, queue: Queue) -> Problems:
             )
 
 
+def _explain_unknown_argument(vhost: VhostModel, queue: Queue, name: str) -> Problem:
+    text = f"a queue ignores the argument {name}"
+    if needed := find_needed_series(name, vhost.behaviour, is_argument=True):
+        fix = suggest_upgrade(needed, "remove the argument")
+        return Problem(Cause.IGNORED_ARGUMENT, queue, f"{text} (it needs {needed})", _READ_BY_OTHERS, own_fix=fix)
+    intended = find_intended(name, vhost.behaviour.arguments)
+    doubt = "" if intended or name.removeprefix("x-") in _SAFETY_NETS else _READ_BY_OTHERS
+    return Problem(Cause.IGNORED_ARGUMENT, queue, text + format_suggestion(intended), doubt)
+
+
 def _check_exchange_arguments(vhost: VhostModel, exchange: Exchange) -> Problems:
     known = ["alternate-exchange", *(HASH_ARGUMENTS if exchange.routing_type == "x-consistent-hash" else ())]
     for name in sorted(exchange.arguments.keys() - known):
@@ -196,7 +203,7 @@ def _check_exchange_arguments(vhost: VhostModel, exchange: Exchange) -> Problems
             )
         elif not exchange.type.startswith("x-"):
             text = f"a {exchange.type} exchange ignores the argument {name}"
-            yield Problem(Cause.IGNORED_ARGUMENT, exchange, text, "a plugin or a client reads it")
+            yield Problem(Cause.IGNORED_ARGUMENT, exchange, text, _READ_BY_OTHERS)
 
 
 def _check_combinations(vhost: VhostModel, queue: Queue) -> Problems:

@@ -4,7 +4,7 @@ The scope of each problem is the name of its vhost, or None.
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import cached_property
 
 from .causes import Cause
@@ -60,10 +60,12 @@ class _Item(Entry):
         kind = "policy" if self.section == "policies" else self.section.removesuffix("s").replace("_", " ")
         return f"{kind} {'of ' * kind.endswith('permission')}{self.name}" if self.name else self.place or "the file"
 
-    def report(self, cause: Cause, text: str, doubt: str = "", *, root: str = "", target: str = "") -> Problem:
+    def report(
+        self, cause: Cause, text: str, doubt: str = "", *, root: str = "", target: str = "", fix: str = ""
+    ) -> Problem:
         name = target or self.name or self.place
         scope = self.get_text("vhost") or None
-        return Problem(cause, Declared(origin=self), text, doubt, root=root, target=name, scope=scope)
+        return Problem(cause, Declared(origin=self), text, doubt, root=root, target=name, scope=scope, own_fix=fix)
 
 
 @dataclass(frozen=True, eq=False)
@@ -81,7 +83,7 @@ class LoadCheck:
         whole = _Item("", root.fields, root.positions, "")
         if not encoding.startswith("utf-8"):
             text = f"it is {encoding[:6].upper()}, but must be UTF-8, or {REFUSED}"
-            yield replace(whole.report(Cause.INVALID_FIELD, text, target="encoding"), own_fix="Save the file as UTF-8")
+            yield whole.report(Cause.INVALID_FIELD, text, target="encoding", fix="Save the file as UTF-8")
         for section in SECTIONS:
             entries = root.fields.get(section, [])
             if not isinstance(entries, list):
@@ -104,7 +106,7 @@ class LoadCheck:
     def _report_fault(self, item: _Item, fault: Fault) -> Problem:
         cause = Cause.MISSING_FIELD if fault.is_missing else Cause.INVALID_FIELD
         doubt = OTHER_SERIES if fault.depends_on_series and not is_modelled(self._series) else fault.doubt
-        return item.report(cause, f"{fault.text}. {REFUSED}" if fault.is_refused else fault.text, doubt)
+        return item.report(cause, f"{fault.text}. {REFUSED}" if fault.is_refused else fault.text, doubt, fix=fault.fix)
 
     def find_missing_owners(self, *, is_at_boot: bool) -> Problems:
         """A broker that loads definitions at boot creates neither the vhost ``/`` nor the user ``guest``."""
@@ -118,13 +120,13 @@ class LoadCheck:
         if is_at_boot and not grants and not any(self._list_all("users")):
             whole = _Item("", self.file.root.fields, self.file.root.positions, "")
             text = "it has no users, and a new broker that loads definitions at boot creates no default user"
-            problem = whole.report(Cause.MISSING_USER, text, "the users come from elsewhere", target="users")
-            yield replace(problem, own_fix="Add a user and its permissions")
+            fix = "Add a user and its permissions"
+            yield whole.report(Cause.MISSING_USER, text, "the users come from elsewhere", target="users", fix=fix)
         for user in self._list_all("users"):
             if user.fields.get("permissions"):
                 text = f"RabbitMQ imports a user's own field permissions before the vhosts, so {NO_BOOT}"
-                problem = user.report(Cause.MISSING_VHOST, text, "the broker has those vhosts already")
-                yield replace(problem, own_fix="Move the permissions to the section permissions")
+                fix = "Move the permissions to the section permissions"
+                yield user.report(Cause.MISSING_VHOST, text, "the broker has those vhosts already", fix=fix)
 
     def _find_unlisted(self, kind: str, cause: Cause, items: list[_Item]) -> Problems:
         listed = {item.name for item in self._list_all(f"{kind}s")}
@@ -172,14 +174,21 @@ class LoadCheck:
         if item.get_text("destination_type") != "queue":
             return
         if destination.startswith(RESERVED):
-            text = f"the import skips queues whose names start with '{RESERVED}', and cannot bind them. {REFUSED}"
-            doubt = "nobody imports this file" if self.file.may_be_export else ""
-            problem = item.report(Cause.MISSING_QUEUE, text, doubt, root=f"{RESERVED}*")
-            yield replace(problem, own_fix="Remove the binding")
+            yield self._report_reserved_queue(item)
         elif _is_implicit(item) and not self._declares("queues", item, destination):
             yield item.report(
                 Cause.MISSING_QUEUE, f"the queue {destination} is not declared. {REFUSED}", root=destination
             )
+
+    def _report_reserved_queue(self, binding: _Item) -> Problem:
+        text = f"the import skips queues whose names start with '{RESERVED}', and "
+        if find_behaviour(self._series).skips_reserved_bindings:
+            text += "their bindings"
+            doubt = "a client declares and binds that queue"
+        else:
+            text += f"cannot bind them. {REFUSED}"
+            doubt = "nobody imports this file" if self.file.may_be_export else ""
+        return binding.report(Cause.MISSING_QUEUE, text, doubt, root=f"{RESERVED}*", fix="Remove the binding")
 
     def _check_topic_exchange(self, item: _Item) -> Problems:
         name = item.get_text("exchange")

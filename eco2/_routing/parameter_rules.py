@@ -1,14 +1,15 @@
 """What RabbitMQ and its plugins require of runtime parameters: limits, operator policies, upstreams and shovels."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
-from .amqp_uris import is_amqp_uri
+from .amqp_uris import MECHANISMS, has_known_mechanisms, is_amqp_uri
 from .field_rules import (
     BOOLEAN,
     INTEGER,
     NUMBER,
     SINCE_4_3,
+    SINCE_4_4,
     TABLE,
     TEXT,
     Fault,
@@ -41,10 +42,18 @@ def _count_or(*words: str) -> Values:
     return Values(description, lambda value: value in words or COUNT.accepts(value))
 
 
-_URIS = Values(
-    "a URI such as amqp://user:password@host:5672/vhost, with special characters percent-encoded",
-    lambda value: all(map(is_amqp_uri, value if isinstance(value, list) else [value])),
-)
+def _list_uri_rules(key: str) -> list[Rule]:
+    def for_each(accepts: Callable[[Any], bool]) -> Callable[[Any], bool]:
+        return lambda value: all(map(accepts, value if isinstance(value, list) else [value]))
+
+    form = "a URI such as amqp://user:password@host:5672/vhost, with special characters percent-encoded"
+    mechanism = f"a URI whose auth_mechanism is {one_of(*MECHANISMS).description}"
+    return [
+        Rule(key, Values(form, for_each(is_amqp_uri)), is_required=True),
+        Rule(key, Values(mechanism, for_each(has_known_mechanisms)), since=SINCE_4_4),
+    ]
+
+
 _STRINGS = Values(
     "an object with only strings", lambda value: TABLE.accepts(value) and all(map(TEXT.accepts, dict(value).values()))
 )
@@ -74,7 +83,8 @@ _PROPERTIES = (
     *_list_rules(NUMBER, "delivery_mode priority timestamp"),
 )
 _SHOVEL = (
-    *_list_rules(_URIS, "src-uri dest-uri", is_required=True),
+    *_list_uri_rules("src-uri"),
+    *_list_uri_rules("dest-uri"),
     *_list_rules(one_of(*_PROTOCOLS), "src-protocol dest-protocol"),
     *_list_rules(BOOLEAN, "internal dest-add-forward-headers dest-add-timestamp-header"),
     _ACK_MODE,
@@ -141,7 +151,7 @@ def check_parameter(fields: Mapping[str, Any], behaviour: Behaviour) -> Iterator
             if isinstance(value, dict):
                 yield from check_policy_definition(value.get("definition"), behaviour, "value.definition.")
         case "federation-upstream":
-            yield from _check_value(fields, (Rule("uri", _URIS, is_required=True), *_LINK), behaviour)
+            yield from _check_value(fields, (*_list_uri_rules("uri"), *_LINK), behaviour)
         case "federation-upstream-set" if isinstance(value, list):
             for member in value:
                 yield from _check_value(

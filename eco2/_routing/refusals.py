@@ -1,6 +1,7 @@
 """Finds the declarations that the broker would refuse."""
 
 import re
+from collections.abc import Sequence
 from dataclasses import replace
 
 from .causes import Cause
@@ -13,7 +14,7 @@ from .series import (
     PERMIT_KEYS,
     TRANSIENT_QUEUES,
     VARYING_KEYS,
-    describe_first_series,
+    find_needed_series,
     is_before_4,
     is_modelled,
     is_newer_than_model,
@@ -74,6 +75,10 @@ def check_plugin(vhost: VhostModel, subject: Declared, feature: str, plugin: str
 
 def format_suggestion(intended: str) -> str:
     return f" (the closest name is {intended})" if intended else ""
+
+
+def suggest_upgrade(needed: str, alternative: str) -> str:
+    return f"Upgrade the broker to {needed}, or {alternative}"
 
 
 def _check_name(target: Destination) -> Problems:
@@ -193,6 +198,8 @@ def _check_binding(vhost: VhostModel, binding: Binding) -> Problems:
 
 
 def _check_policy(vhost: VhostModel, policy: Policy) -> Problems:
+    if (longest := vhost.behaviour.max_policy_name_bytes) and len(policy.name.encode()) > longest:
+        yield Problem(Cause.INVALID_NAME, policy, f"its name can have at most {longest} bytes")
     if is_invalid_pattern(policy.pattern):
         yield Problem(Cause.INVALID_POLICY, policy, f"the pattern {policy.pattern} is not a regular expression")
     if policy.apply_to not in APPLY_TO:
@@ -234,12 +241,21 @@ def _check_mirroring(vhost: VhostModel, policy: Policy, key: str) -> Problems:
 
 def _explain_unknown_key(vhost: VhostModel, policy: Policy, key: str) -> Problem:
     intended = find_intended(key, vhost.behaviour.policy_keys)
-    remark = describe_first_series(key, vhost.behaviour) or format_suggestion(intended)
+    needed = find_needed_series(key, vhost.behaviour)
     may_be_new = is_newer_than_model(vhost.series) and not intended
     may_exist = may_be_new or (key.startswith(VARYING_KEYS) and not is_modelled(vhost.series))
-    text = f"there is no policy key {key}{remark}"
-    root = describe_first_series(key, vhost.behaviour) or key
-    return Problem(Cause.INVALID_POLICY, policy, text, OTHER_SERIES if may_exist else "", root=root)
+    doubt = OTHER_SERIES if may_exist else ""
+    text = f"there is no policy key {key}"
+    if not needed:
+        return Problem(Cause.INVALID_POLICY, policy, text + format_suggestion(intended), doubt, root=key)
+    keys = [other for other in policy.definition if find_needed_series(other, vhost.behaviour) == needed]
+    fix = suggest_upgrade(needed, f"remove {_name_keys(policy, keys)}")
+    return Problem(Cause.INVALID_POLICY, policy, f"{text} (it needs {needed})", doubt, root=needed, own_fix=fix)
+
+
+def _name_keys(policy: Policy, keys: Sequence[str]) -> str:
+    """Names the policy instead if it has no other keys, because the broker refuses an empty one."""
+    return "the policy" if len(keys) == len(policy.definition) else " and ".join(keys)
 
 
 def _check_delayed_retry(vhost: VhostModel, policy: Policy) -> Problems:

@@ -13,6 +13,7 @@ from .field_rules import (
     NUMBER,
     OBJECT,
     SINCE_4_3,
+    SINCE_4_4,
     TABLE,
     TEXT,
     Fault,
@@ -24,13 +25,16 @@ from .field_rules import (
     list_pattern_rules,
 )
 from .parameter_rules import check_parameter, check_policy_definition
-from .series import OLDEST, Behaviour
+from .refusals import suggest_upgrade
+from .series import OLDEST, Behaviour, format_series
 from .settings import ANYTHING, POSITIVE, QUEUE_TYPES, Values, one_of
 
 _ATOM_LENGTH = 255
 """The broker converts tags and some names to Erlang atoms."""
 _BASE64 = re.compile(r"(?:[A-Za-z0-9+/]{4})*+(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?")
 _HASHES = tuple(f"rabbit_password_hashing_{name}" for name in ("sha256", "sha512", "md5"))
+_PBKDF2 = "rabbit_password_hashing_pbkdf2_sha256"
+_NO_LOGIN = "the user cannot log in"
 _QUEUE_MODULES = tuple(f"rabbit_{kind}_queue" for kind in QUEUE_TYPES)
 
 
@@ -78,7 +82,20 @@ _METADATA = (
 _LIMITS = (Rule("max-connections", INTEGER), Rule("max-channels", INTEGER))
 _HASH_RULES = (
     Rule("password_hash", Values("Base64, as `rabbitmqctl hash_password` prints it", _is_base64), may_load=is_list),
-    Rule("hashing_algorithm", one_of(*_HASHES), may_load=always, effect="the user cannot log in"),
+    Rule(
+        "hashing_algorithm",
+        Values(one_of(*_HASHES).description, lambda value: value in (*_HASHES, _PBKDF2)),
+        may_load=always,
+        effect=_NO_LOGIN,
+    ),
+    Rule(
+        "hashing_algorithm",
+        one_of(*_HASHES),
+        may_load=always,
+        effect=_NO_LOGIN,
+        fix=suggest_upgrade(format_series(SINCE_4_4), "hash the password again with one of these algorithms"),
+        until=(4, 3),
+    ),
 )
 _OLD_FLAG = Values("true or false", lambda value: isinstance(value, bool) or value in ("true", "false"))
 _EXCHANGE_ARGUMENTS = {

@@ -28,7 +28,7 @@ class Values:
     accepts: Callable[[Any], bool]
 
 
-def _integers(lowest: int, highest: int | None = None) -> Values:
+def integers(lowest: int, highest: int | None = None) -> Values:
     allowed = range(lowest, (highest or 2**63) + 1)
     description = f"an integer from {lowest} to {highest}" if highest else f"an integer of at least {lowest}"
     return Values(description, lambda value: type(value) is int and value in allowed)
@@ -43,9 +43,10 @@ _INTEGER = Values("an integer", lambda value: type(value) is int)
 _BOOLEAN = Values("true or false", lambda value: isinstance(value, bool))
 _AGE = Values("a duration such as 7D or 12h", lambda value: bool(re.fullmatch(r"0*[1-9]\d*[YMDhms]", str(value))))
 ANYTHING = Values("any value", lambda _: True)
-COUNT = _integers(0)
-POSITIVE = _integers(1)
+COUNT = integers(0)
+POSITIVE = integers(1)
 _LOCATORS = ("client-local", "balanced", "random", "least-leaders")
+LARGEST_SEGMENT = 3_000_000_000
 _TEN_YEARS = 315_360_000_000
 
 
@@ -81,7 +82,7 @@ SETTINGS = {
     "dead-letter-routing-key": Setting(_TEXT, _QUEUES),
     "dead-letter-strategy": Setting(one_of("at-most-once", "at-least-once"), (QUORUM,)),
     "delivery-limit": Setting(_INTEGER, (QUORUM,), in_operator_policies=True, argument_values=ANYTHING),
-    "expires": Setting(POSITIVE, _QUEUES, in_operator_policies=True, argument_values=_integers(1, _TEN_YEARS)),
+    "expires": Setting(POSITIVE, _QUEUES, in_operator_policies=True, argument_values=integers(1, _TEN_YEARS)),
     "federation-upstream": _FEDERATION,
     "federation-upstream-pattern": _FEDERATION,
     "federation-upstream-set": _FEDERATION,
@@ -91,8 +92,8 @@ SETTINGS = {
     "max-in-memory-length": Setting(COUNT, (QUORUM,), in_operator_policies=True),
     "max-length": Setting(COUNT, _QUEUES, in_operator_policies=True),
     "max-length-bytes": Setting(COUNT, QUEUE_TYPES, in_operator_policies=True),
-    "max-priority": Setting(_integers(0, 255), (CLASSIC,), in_policies=False),
-    "message-ttl": Setting(COUNT, _QUEUES, in_operator_policies=True, argument_values=_integers(0, _TEN_YEARS)),
+    "max-priority": Setting(integers(0, 255), (CLASSIC,), in_policies=False),
+    "message-ttl": Setting(COUNT, _QUEUES, in_operator_policies=True, argument_values=integers(0, _TEN_YEARS)),
     "overflow": Setting(
         one_of("drop-head", "reject-publish", "reject-publish-dlx"), _QUEUES, in_operator_policies=True
     ),
@@ -102,7 +103,7 @@ SETTINGS = {
     ),
     "queue-mode": Setting(one_of("default", "lazy"), (CLASSIC,)),
     "queue-type": Setting(one_of(*QUEUE_TYPES), QUEUE_TYPES, in_policies=False),
-    "queue-version": Setting(_integers(1, 2), (CLASSIC,), QUEUE_TYPES, in_operator_policies=True),
+    "queue-version": Setting(integers(1, 2), (CLASSIC,), QUEUE_TYPES, in_operator_policies=True),
     "quorum-initial-group-size": Setting(POSITIVE, (QUORUM,), in_policies=False),
     "quorum-target-group-size": Setting(
         POSITIVE, (QUORUM,), in_policies=False, is_argument_tolerated=True, argument_values=ANYTHING
@@ -110,8 +111,8 @@ SETTINGS = {
     "routing-key": Setting(_TEXT, (EXCHANGE,), QUEUE_TYPES, in_arguments=False, plugin="sharding"),
     "shards-per-node": Setting(POSITIVE, (EXCHANGE,), QUEUE_TYPES, in_arguments=False, plugin="sharding"),
     "single-active-consumer": Setting(_BOOLEAN, _QUEUES, in_policies=False),
-    "stream-filter-size-bytes": Setting(_integers(16, 255), (STREAM,), QUEUE_TYPES, is_argument_tolerated=True),
-    "stream-max-segment-size-bytes": Setting(_integers(0, 3_000_000_000), (STREAM,)),
+    "stream-filter-size-bytes": Setting(integers(16, 255), (STREAM,), QUEUE_TYPES, is_argument_tolerated=True),
+    "stream-max-segment-size-bytes": Setting(integers(0, LARGEST_SEGMENT), (STREAM,)),
     "target-group-size": Setting(POSITIVE, (QUORUM,), in_operator_policies=True, in_arguments=False),
 }
 

@@ -33,7 +33,7 @@ class VhostModel:
     plugins: Sequence[str] | None = ()
     """The broker's additional plugins, or None if they are unknown."""
     series: Series | None = None
-    """The broker's release series, such as (4, 3), or None if it is unknown."""
+    """The broker's release series, such as (4, 3) or (4, 3, 9), or None if it is unknown."""
     assumed: Behaviour | None = None
     """Stands for an unknown series while ``check_with_series`` tries each one."""
     permits: Mapping[str, bool | None] = field(default_factory=dict)

@@ -14,8 +14,7 @@ import pytest
 from eco2._base.console import say
 from eco2._cli.check.inputs import check_inputs
 from eco2._routing.causes import Cause
-from eco2._routing.series import parse_series
-from lab.builder.images import get_selected_series
+from eco2._routing.versions import Version, parse_rabbitmq_version
 from tests.common.cli.samples import SOUND
 from tests.containers.support.definitions_loader import LoadingBroker
 from tests.containers.support.load_verdicts import Verdict
@@ -36,9 +35,14 @@ def loader(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LoadingBroker]:
         yield broker
 
 
+@pytest.fixture(scope="module")
+def version(loader: LoadingBroker) -> Version | None:
+    return parse_rabbitmq_version(json.loads(loader.export())["rabbitmq_version"])
+
+
 @pytest.fixture
-def judge(tmp_path: Path) -> Judge:
-    return lambda content: Verdict(content, tmp_path / "definitions.json", parse_series(get_selected_series()))
+def judge(tmp_path: Path, version: Version) -> Judge:
+    return lambda content: Verdict(content, tmp_path / "definitions.json", version)
 
 
 def compare_files(loader: LoadingBroker, judge: Judge, seeds: range) -> None:

@@ -11,7 +11,7 @@ from eco2._cli.check.parsers import load_yaml
 from eco2._routing.series import NEWEST, Series
 from policies.resources import as_mapping, as_sequence
 
-_VERSION = r"""["']?(\d{1,2})(?:\.(\d{1,2}))?\b"""
+_VERSION = r"""["']?(\d{1,2})(?:\.(\d{1,2})(?:\.(\d{1,3}))?)?\b"""
 _IMAGE = re.compile(rf"""(?m)^[ -]*+image: ["']?(?:[\w.:/-]{{1,200}}/)?rabbitmq:{_VERSION}""")
 _REPOSITORY_AND_TAG = re.compile(
     rf"""(?m)^( ++)repository: ["']?(?:[\w.:/-]{{1,200}}/)?rabbitmq["']?\n(?:\1[^\n]*+\n){{0,5}}?\1tag: {_VERSION}"""
@@ -55,7 +55,7 @@ class Brokers:
         """An image is a better guide than the version that once exported the file."""
         above = (self._mounted[str(folder)] for folder in Path(path).parents)
         found = self._mounted[path] or self._beside[os.path.dirname(path)] or set().union(*above)
-        return min(found) if len(found) == 1 else None
+        return min(found) if len({series[:2] for series in found}) == 1 else None
 
     def loads_at_boot(self, path: str) -> bool:
         settings = Path(path).parent.glob("*.conf") if os.path.isfile(path) else ()
@@ -64,6 +64,7 @@ class Brokers:
 
 
 def _find_image_series(text: str) -> set[Series]:
-    versions = (match.groups()[-2:] for pattern in (_IMAGE, _REPOSITORY_AND_TAG) for match in pattern.finditer(text))
-    found = ((int(major), int(minor)) if minor else _LAST_SERIES.get(int(major)) for major, minor in versions)
+    matches = (match for pattern in (_IMAGE, _REPOSITORY_AND_TAG) for match in pattern.finditer(text))
+    versions = (tuple(int(number) for number in match.groups()[-3:] if number) for match in matches)
+    found = (version if len(version) > 1 else _LAST_SERIES.get(version[0]) for version in versions)
     return set(filter(None, found))

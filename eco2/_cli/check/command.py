@@ -12,7 +12,8 @@ from eco2._cli.check.results import Failure, Results, TooMuchInput
 from eco2._routing.acceptance import Acceptances
 from eco2._routing.diagram import draw_vhosts
 from eco2._routing.files import InputError
-from eco2._routing.series import NEWEST, parse_series
+from eco2._routing.series import NEWEST
+from eco2._routing.versions import parse_rabbitmq_version
 
 _FAILED = 1
 _BAD_INPUT = 2
@@ -30,7 +31,7 @@ def check_files(arguments: Namespace) -> int:
 
 
 def _make_report(arguments: Namespace) -> Report:
-    series = parse_series(arguments.rabbitmq or "")
+    series = parse_rabbitmq_version(arguments.rabbitmq or "")
     try:
         if arguments.rabbitmq is not None and not series:
             example = "{}.{}".format(*NEWEST.series)

@@ -57,7 +57,7 @@ class Report:
 
     @cached_property
     def series(self) -> list[Series]:
-        return sorted({vhost.series for _, vhost in self.results.vhosts if vhost.series})
+        return sorted({vhost.series[:2] for _, vhost in self.results.vhosts if vhost.series})
 
     @cached_property
     def notes(self) -> list[str]:

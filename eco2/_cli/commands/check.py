@@ -34,7 +34,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument(
         "--rabbitmq",
         metavar="SERIES",
-        help="the broker's release series, such as 4.3 (default: the version in the file, or else the newest)",
+        help="the broker's release, such as 4.3 or 4.3.6 (default: the version in the file, or else the newest)",
     )
     parser.add_argument(
         "--accept",

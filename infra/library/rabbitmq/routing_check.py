@@ -19,7 +19,7 @@ from eco2._routing.acceptance import Acceptances
 from eco2._routing.files import InputError
 from eco2._routing.mistakes import describe_mistakes, list_mistakes
 from eco2._routing.placeholders import has_placeholder
-from eco2._routing.series import NEWEST, PERMIT_KEYS, TRANSIENT_QUEUES, to_series
+from eco2._routing.series import NEWEST, PERMIT_KEYS, TRANSIENT_QUEUES
 from eco2._routing.versions import rabbitmq_image_version
 from eco2._routing.vhost import VhostModel
 
@@ -35,6 +35,8 @@ from .neighbours import Location, Neighbour, allow_for, describe_object, describ
 _POLL_SECONDS = 0.05
 _LONGEST_WAIT_SECONDS = 120
 """A program that blocks on a refused component's Output would otherwise never end."""
+_STAND_INS = (1, 2**20)
+"""Numbers that replace an unknown one. A stream's segment size needs the second."""
 _Object = Exchange | Queue | Binding | Policy
 
 
@@ -144,7 +146,7 @@ class RoutingCheck:
         loads_definitions = not is_known(config) or "definitions" in config
         return replace(
             vhost,
-            series=to_series(rabbitmq_image_version(image)) if is_known(image) else None,
+            series=rabbitmq_image_version(image) if is_known(image) else None,
             plugins=plugins if is_plain(plugins) and not has_placeholder(plugins) else None,
             permits=vhost.permits if has_own_permits else {TRANSIENT_QUEUES: True},
             external=["*"] if loads_definitions else vhost.external,
@@ -219,10 +221,11 @@ def _replace_unknown_numbers(policy: Policy) -> Iterator[tuple[str, Any]]:
     """No route depends on a number's value. Without a longest delay, no shortest delay can exceed it."""
     for key, value in policy.definition.items():
         setting = NEWEST.policy_keys.get(key)
-        if _is_readable(value) or not setting or not setting.values.accepts(1):
+        number = next(filter(setting.values.accepts, _STAND_INS), None) if setting else None
+        if _is_readable(value) or number is None:
             yield key, value
         elif key != "delayed-retry-max":
-            yield key, 1
+            yield key, number
 
 
 def _judge(vhost: VhostModel, members: Sequence[Contribution]) -> str:

@@ -9,8 +9,8 @@ import httpx
 
 from eco2._routing.objects import Binding, Declared, Exchange, Policy, Queue
 from eco2._routing.refusals import find_missing_ends, find_refusals
-from eco2._routing.series import parse_series
 from eco2._routing.settings import CLASSIC
+from eco2._routing.versions import parse_rabbitmq_version
 from eco2._routing.vhost import VhostModel
 
 
@@ -64,7 +64,7 @@ class Mirror:
 def open_mirror(
     http: httpx.Client, default_queue_type: str = CLASSIC, permits: Mapping[str, bool] | None = None
 ) -> Iterator[Mirror]:
-    series = parse_series(http.get("/api/overview?disable_stats=true").json()["rabbitmq_version"])
+    series = parse_rabbitmq_version(http.get("/api/overview?disable_stats=true").json()["rabbitmq_version"])
     vhost = f"routing-{uuid.uuid4()}"
     http.put(f"/api/vhosts/{vhost}", json={"default_queue_type": default_queue_type}).raise_for_status()
     try:

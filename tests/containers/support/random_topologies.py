@@ -83,6 +83,12 @@ _SERIES_SETTINGS: tuple[dict[str, Any], ...] = (
     {"ha-mode": "all"},
 )
 """Settings that depend on the series. x-stream-filter-size-bytes is left out, as it changed within 4.2."""
+_SERIES_BOUNDS = (
+    (STREAM, "stream-max-segment-size-bytes", (4095, 4096)),
+    (STREAM, "stream-initial-offset", (-5, 5)),
+    (QUORUM, "member-placement-tag", ("", "zone")),
+)
+"""Values on both sides of the bounds that RabbitMQ 4.3.8 and 4.4 add, each with its queue type."""
 
 
 class Publication(NamedTuple):
@@ -160,6 +166,13 @@ def list_series_cases() -> Iterator[Declared]:
         yield Policy(name=f"policy{number}", pattern=f"-{number}$", definition=settings)
         for kind in (CLASSIC, QUORUM):
             yield Queue(name=f"{kind}-{number}", arguments=_to_arguments({"queue-type": kind, **settings}))
+    for kind, key, values in _SERIES_BOUNDS:
+        for value in values:
+            name = f"{key}-{value}"
+            yield Queue(name=name, arguments=_to_arguments({"queue-type": kind, key: value}))
+            yield Policy(name=name, pattern="^unused$", definition={key: value})
+    for length in (1024, 1025):
+        yield Policy(name="p" * length, pattern="^unused$", definition={"max-length": 1})
     yield Queue(name="transient", durable=False)
     yield Queue(name="temporary", auto_delete=True)
     yield Exchange(name="hash", type="x-modulus-hash")

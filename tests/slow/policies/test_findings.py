@@ -56,6 +56,10 @@ def test_rules_announce_every_possible_drop(count: int) -> None:
 
 
 def test_random_topologies_use_every_setting() -> None:
-    """The generator chooses types and exchanges itself, and the test's broker has no plugins."""
+    """The generator chooses types and exchanges itself, and the test's broker has no plugins.
+
+    The settings of RabbitMQ 4.4 affect no message, so only ``list_series_cases`` has them.
+    """
+    since_4_4 = ("member-placement-tag", "stream-initial-offset")
     unused = {key for key, setting in NEWEST.settings.items() if key not in VALUES and not setting.plugin}
-    assert unused == {"queue-type", "alternate-exchange", "dead-letter-exchange"}
+    assert unused == {"queue-type", "alternate-exchange", "dead-letter-exchange", *since_4_4}

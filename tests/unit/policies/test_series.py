@@ -9,7 +9,7 @@ import pytest
 from eco2 import Exchange, Queue, RabbitMQ, Vhost
 from pulumi.runtime import rpc
 
-from eco2._routing.series import NEWEST
+from eco2._routing.series import is_modelled
 from infra.library.rabbitmq.versions import NEWEST_IMAGE
 from policies.resources import Resource
 from policies.topology.vhosts import read_series
@@ -88,9 +88,23 @@ def test_mistake_in_every_series_blocks(brokers: tuple[Resource, ...]) -> None:
     assert list_levels(*brokers, policy("parked", mesage_ttl=1)).count("blocked") == 1
 
 
+@pytest.mark.parametrize(
+    ("tag", "levels"),
+    [("4.2", []), ("4.3.7", []), ("4.3.8", ["blocked"]), ("4.3", ["blocked"]), ("4.4.0", []), ("4.4.2", ["blocked"])],
+)
+def test_patch_release_decides_about_small_segments(tag: str, levels: list[str]) -> None:
+    stream = queue("log", "stream", x_stream_max_segment_size_bytes=4095)
+    assert list_levels(broker(f"rabbitmq:{tag}"), stream) == levels
+
+
+def test_advisory_for_an_unknown_series_names_each_affected_one() -> None:
+    [line] = judge(policy("parked", member_placement_tag="zone"))
+    assert "on RabbitMQ 4.2 and 4.3, there is no policy key member-placement-tag (it needs RabbitMQ 4.4)" in line
+
+
 def test_newer_series_gets_only_advisories() -> None:
     [line] = judge(NEWER, RETRY)
-    assert "does not know RabbitMQ 5.0, and assumes RabbitMQ 4.3" in line
+    assert "does not know RabbitMQ 5.0, and assumes RabbitMQ 4.4" in line
     assert list_levels(NEWER, TRANSIENT, policy("parked", compression="zstd")) == ["advisory"] * 3
 
 
@@ -176,7 +190,7 @@ def test_library_accepts_the_features_of_the_new_series(tmp_path: Path) -> None:
 
 
 def test_model_knows_the_series_of_new_stacks() -> None:
-    assert read_series(broker(NEWEST_IMAGE)) == NEWEST.series
+    assert is_modelled(read_series(broker(NEWEST_IMAGE)))
 
 
 def test_model_needs_only_the_standard_library() -> None:

@@ -75,5 +75,5 @@ def test_names_cannot_add_a_workflow_command(check, monkeypatch) -> None:
 
 
 def test_old_series_in_a_file_points_to_the_option(check) -> None:
-    assert "--rabbitmq 4.3" in check(SOUND | {"rabbit_version": "3.12.1"}).out
+    assert "--rabbitmq 4.4" in check(SOUND | {"rabbit_version": "3.12.1"}).out
     assert "--rabbitmq" not in check(SOUND, "--rabbitmq=3.12").out

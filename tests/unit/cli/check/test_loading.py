@@ -57,7 +57,6 @@ MISTAKES = [
     (add_queue(arguments={"note": None}), "invalid-field:new", "without null"),
     (add_queue(arguments={"x-max-priority": 1e1}), "invalid-field:new", "exponent"),
     (add_binding(source="amq.topic", routing_key=None), "missing-field:amq.topic:parked", "no routing_key"),
-    (add_binding(destination="amq.gen-1"), "missing-queue:amq.*", "Remove the binding"),
     (add_binding(source="", destination="failed"), "missing-queue:failed", "refuses the file"),
     (add_parameter("operator_policy", POLICY), "missing-field:new", "value.priority"),
     (add_parameter("vhost-limits", {"max-queues": 1}, "limits"), "invalid-field:limits", "all 2 queues"),
@@ -110,7 +109,7 @@ def test_only_an_export_of_rabbitmqctl_binds_exclusive_queues(check, fields: dic
 def test_rule_of_a_newer_series_does_not_apply_to_an_older_one(check) -> None:
     document = add("permissions", **RIGHTS | {"read": "a" * 1025})
     assert check(document, "--rabbitmq=4.2").findings == []
-    assert "on RabbitMQ 4.3, read must be at most" in check(document).out
+    assert "on RabbitMQ 4.4, read must be at most" in check(document).out
 
 
 @pytest.mark.parametrize(
