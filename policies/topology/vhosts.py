@@ -8,7 +8,7 @@ from functools import cached_property, lru_cache
 
 from eco2._routing.acceptance import Acceptances
 from eco2._routing.objects import Declared
-from eco2._routing.series import PERMIT_KEYS, Series, to_series
+from eco2._routing.series import PERMIT_KEYS, Series
 from eco2._routing.settings import CLASSIC
 from eco2._routing.traffic import Traffic
 from eco2._routing.versions import rabbitmq_image_version
@@ -155,7 +155,7 @@ def read_series(broker: Resource) -> Series | None:
         if "image" in fields and first_text(fields.get("name")) == "rabbitmq":
             return None
     image = first_text(broker.get("spec.image")) or ""
-    return to_series(rabbitmq_image_version(image))
+    return rabbitmq_image_version(image)
 
 
 def locate_broker(broker: Resource) -> tuple[str | None, str | None]:
