@@ -28,6 +28,10 @@ class Acceptances:
         texts = [*options, *(line for line in lines if line and not line.startswith("#"))]
         self._patterns = {text: _to_pattern(text) for text in texts}
 
+    @property
+    def entries(self) -> list[str]:
+        return list(self._patterns)
+
     def covers(self, problem: Problem) -> bool:
         return any(fnmatchcase(identify(problem), pattern) for pattern in self._patterns.values())
 

@@ -17,7 +17,7 @@ class Cause(Enum):
     DEPRECATED_FEATURE = "Stop using the feature, or permit it"
     QUEUE_MIRRORING = "Remove the ha-* keys, and use quorum queues for replication"
     MISSING_PLUGIN = "Install and enable the plugin, or remove what needs it"
-    MISSING_EXCHANGE = "Correct the name, or declare the exchange"
+    MISSING_EXCHANGE = "Correct the name, or declare the exchange and its bindings"
     MISSING_QUEUE = "Correct the name, or declare the queue"
     MISSING_VHOST = "Correct the name, or declare the vhost"
     MISSING_USER = "Correct the name, or declare the user"
@@ -34,7 +34,7 @@ class Cause(Enum):
     IGNORED_ARGUMENT = "Correct or remove the argument"
     IGNORED_SETTING = "Correct or remove the setting"
     IGNORED_TYPE = "Set the queue's type with the argument x-queue-type"
-    IGNORED_WILDCARD = "Use a topic exchange and whole-word wildcards, or bind each key"
+    IGNORED_WILDCARD = "Use a topic exchange, or bind each key"
     IGNORED_CONDITION = "Correct the binding's arguments, or the exchange's type"
 
     # The broker drops messages.

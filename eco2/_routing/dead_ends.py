@@ -3,10 +3,10 @@
 from typing import NamedTuple
 
 from .causes import Cause
-from .keys import ANY, Keys, format_keys
+from .keys import ANY, Keys, format_keys, has_wildcard
 from .names import get_topic, has_failure_name
 from .objects import Binding, Declared, Exchange, Problem, Problems, Queue
-from .refusals import DECLARED_ELSEWHERE
+from .refusals import CORRECT_NAME, DECLARED_ELSEWHERE, can_declare
 from .router import DEFAULT_EXCHANGE, Arrival, Message, Route
 from .traffic import Traffic
 from .vhost import BUILT_IN, VhostModel
@@ -15,6 +15,7 @@ _BOUND_ELSEWHERE = "another stack or a client adds a binding"
 _OTHER_KEYS = "publishers use only keys that do match"
 _SHOVEL_RUNS = "the shovel reads that key, and is always connected"
 _ADDRESSED_BY_NAME = "publishers address the queue by name, or a client binds it"
+_NAME_A_QUEUE = "Set dead-letter-routing-key to the name of a queue"
 _MOST_STOPS = 3
 
 
@@ -24,10 +25,11 @@ class DeadEnd(NamedTuple):
     """The exchange or queue that is missing, or that lacks a binding."""
     path: str
     doubt: str
+    fix: str = ""
 
     def to_problem(self, subject: Declared, message: str, target: str = "", doubt: str = "") -> Problem:
         text = f"{message} {self.path}"
-        return Problem(self.cause, subject, text, self.doubt or doubt, root=self.root, target=target)
+        return Problem(self.cause, subject, text, self.doubt or doubt, root=self.root, target=target, own_fix=self.fix)
 
 
 def list_dead_ends(traffic: Traffic) -> list[Problem]:
@@ -110,14 +112,16 @@ def _find_unbound(traffic: Traffic) -> Problems:
         if name in vhost.bindings or vhost.settings[exchange].get("alternate-exchange"):
             if topic and topic in unreached_by_topic and not has_failure_name(name):
                 text = f"no message from {name} reaches the queue {unreached_by_topic[topic]}, which has no binding"
-                yield Problem(Cause.NO_ROUTE, exchange, text, _ADDRESSED_BY_NAME, root="unbound queue")
+                fix = "Bind the queue"
+                yield Problem(Cause.NO_ROUTE, exchange, text, _ADDRESSED_BY_NAME, root="unbound queue", own_fix=fix)
             continue
         text = f"{name} has no binding, so it drops every message"
+        fix = "Bind a queue to the exchange, or remove the exchange"
         if exchange.type != "fanout":
-            yield Problem(Cause.NO_ROUTE, exchange, text, _BOUND_ELSEWHERE, root="no binding")
+            yield Problem(Cause.NO_ROUTE, exchange, text, _BOUND_ELSEWHERE, root="no binding", own_fix=fix)
         elif waiting := by_topic.get(topic) or next(iter(unreached), ""):
             text += f", and none reaches the queue {waiting}"
-            yield Problem(Cause.NO_ROUTE, exchange, text, _BOUND_ELSEWHERE, root="no binding")
+            yield Problem(Cause.NO_ROUTE, exchange, text, _BOUND_ELSEWHERE, root="no binding", own_fix=fix)
 
 
 def _list_unreached_queues(traffic: Traffic) -> list[str]:
@@ -162,23 +166,28 @@ def _explain_dead_end(vhost: VhostModel, message: Message, route: Route) -> Dead
     root = message.exchange or "amq.default"
     path = f"goes to {_describe_stops(stops)} with {_describe_keys(message.keys)}"
     if route.arrivals or route.is_incomplete:
-        return DeadEnd(Cause.NO_ROUTE, root, f"{path}, which reaches a queue only for some keys", _OTHER_KEYS)
+        fix = _NAME_A_QUEUE if message.exchange == DEFAULT_EXCHANGE else ""
+        return DeadEnd(Cause.NO_ROUTE, root, f"{path}, which reaches a queue only for some keys", _OTHER_KEYS, fix)
     if route.is_conditional:
         path += ", where its headers or a plugin decide"
         return DeadEnd(Cause.NO_ROUTE, root, path, "every message matches a binding")
     if missing := [*route.missing_exchanges, *route.missing_queues]:
         cause = Cause.MISSING_EXCHANGE if route.missing_exchanges else Cause.MISSING_QUEUE
         path = f"goes to {_describe_stops([*stops[:1], missing[0]])}, which is not declared"
-        return DeadEnd(cause, missing[0], path, DECLARED_ELSEWHERE if any(map(vhost.may_be_external, missing)) else "")
+        doubt = DECLARED_ELSEWHERE if any(map(vhost.may_be_external, missing)) else ""
+        return DeadEnd(cause, missing[0], path, doubt, "" if can_declare(missing[0]) else CORRECT_NAME)
     if message.exchange == DEFAULT_EXCHANGE:
         name = format_keys(message.keys)
         doubt = DECLARED_ELSEWHERE if vhost.may_be_external(name) else ""
-        return DeadEnd(Cause.MISSING_QUEUE, name, f"{path}, which is not the name of a queue", doubt)
+        fix = "" if can_declare(name) and not has_wildcard(message.keys) else _NAME_A_QUEUE
+        return DeadEnd(Cause.MISSING_QUEUE, name, f"{path}, which is not the name of a queue", doubt, fix)
     if any(name in vhost.shovel_sources for name in stops):
         return DeadEnd(Cause.NO_ROUTE, root, f"{path}, where only a shovel can get it", _SHOVEL_RUNS)
     is_shared = any(vhost.may_be_external(name) for name in stops if name in BUILT_IN or name not in vhost.bindings)
     is_shared |= any(name in vhost.bound_elsewhere for name in stops)
-    return DeadEnd(Cause.NO_ROUTE, root, f"{path}, which matches no binding", _BOUND_ELSEWHERE if is_shared else "")
+    fix = "" if any(name in vhost.bindings for name in stops) else "Bind a queue that matches these messages"
+    doubt = _BOUND_ELSEWHERE if is_shared else ""
+    return DeadEnd(Cause.NO_ROUTE, root, f"{path}, which matches no binding", doubt, fix)
 
 
 def _describe_stops(exchanges: list[str]) -> str:

@@ -16,6 +16,8 @@ from .typos import confirm_typos
 from .vhost import BUILT_IN, VhostModel
 
 _Named = TypeVar("_Named", bound=Destination | Policy)
+_PERMIT_AND_ACCEPT = "Stop using the feature, or permit it and accept this finding"
+"""A definitions file does not show what rabbitmq.conf permits."""
 _OMITTED = {
     Cause.MISSING_QUEUE: "it is an exclusive queue, which exports omit, and nobody imports this file",
     Cause.MISSING_EXCHANGE: "it is an internal exchange, which exports omit. Add it to the file to check its routes",
@@ -49,7 +51,9 @@ def find_problems(contents: VhostContents, vhost: VhostModel) -> Problems:
     yield from find_misread_entries(contents, vhost)
     for items in (contents.exchanges, contents.queues, contents.policies):
         yield from _find_conflicts(items)
-    yield from explain_missing_names(contents, vhost, list_problems(vhost))
+    for problem in explain_missing_names(contents, vhost, list_problems(vhost)):
+        needs_acceptance = problem.cause is Cause.DEPRECATED_FEATURE and not problem.doubt
+        yield replace(problem, own_fix=_PERMIT_AND_ACCEPT) if needs_acceptance else problem
 
 
 def find_misread_entries(contents: VhostContents, vhost: VhostModel) -> Problems:

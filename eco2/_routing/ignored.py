@@ -28,8 +28,10 @@ from .traffic import Traffic
 from .vhost import VhostModel
 
 INTENDED = "that is intended"
+_LITERAL = "publishers send exactly that"
 _FOR_OTHER_QUEUES = "the key is meant for other queues"
 _READ_BY_OTHERS = "a plugin or a client reads it"
+_CORRECT_ARGUMENTS = "Correct the binding's arguments"
 _SAFETY_NETS = ("dead-letter-exchange", "alternate-exchange")
 _STORAGE_ARGUMENTS = ("x-queue-type", "x-queue-mode", "x-queue-version", "x-quorum-initial-group-size")
 """Some clients also pass these to their exchanges, where they change no route."""
@@ -48,6 +50,11 @@ def find_ignored(traffic: Traffic) -> Problems:
     yield from _find_ignored_fanout_keys(traffic)
 
 
+def find_literal_routes(vhost: VhostModel) -> Problems:
+    """Yields the bindings that look like a mistake, but work if they are meant literally."""
+    return (problem for problem in _check_bindings(vhost) if problem.doubt == _LITERAL)
+
+
 def _check_vhost(vhost: VhostModel, keepers: _Keepers) -> Problems:
     yield from _check_policies(vhost, keepers)
     for queue in vhost.queues.values():
@@ -55,9 +62,14 @@ def _check_vhost(vhost: VhostModel, keepers: _Keepers) -> Problems:
         yield from _check_combinations(vhost, queue)
         yield from _check_delayed_retry(vhost, queue)
         yield from _check_quorum_keys(vhost, queue)
-    dead_letter_keys = {settings.get("dead-letter-routing-key") for settings in vhost.settings.values()}
     for exchange in vhost.exchanges.values():
         yield from _check_exchange_arguments(vhost, exchange)
+    yield from _check_bindings(vhost)
+
+
+def _check_bindings(vhost: VhostModel) -> Problems:
+    dead_letter_keys = {settings.get("dead-letter-routing-key") for settings in vhost.settings.values()}
+    for exchange in vhost.exchanges.values():
         for binding in vhost.bindings.get(exchange.name, ()):
             yield from _check_binding_arguments(exchange, binding)
             if binding.key not in dead_letter_keys:
@@ -114,7 +126,9 @@ def _check_overridden(
             names = " and ".join(sorted((policy.name, winner.name)))
             text = f"the policies {names} match {target.name} with the same priority, so either one is ignored"
             doubt = vhost.get_type_doubt(target)
-            yield Problem(Cause.OVERRIDDEN_POLICY, policy, text, doubt, root=f"tie with {root}", target=target.name)
+            root = f"tie with {root}"
+            fix = "Give one policy a higher priority, and put all keys into that one"
+            yield Problem(Cause.OVERRIDDEN_POLICY, policy, text, doubt, root=root, target=target.name, own_fix=fix)
         return
     missed = [key for key in wanted if not vhost.find_source(target, key)]
     loses_safety_net = target not in keepers.certain and any(key in missed for key in _SAFETY_NETS)
@@ -276,10 +290,13 @@ def _check_binding_key(exchange: Exchange, binding: Binding) -> Problems:
             Cause.IGNORED_WILDCARD,
             binding,
             f"the direct exchange {exchange.name} has no wildcards, {literal}",
+            _LITERAL,
             root=exchange.name,
         )
     elif kind == "topic" and any(isinstance(word, str) and re.search(r"[*#]", word) for word in pattern):
-        yield Problem(Cause.IGNORED_WILDCARD, binding, f"a wildcard must be a whole word between dots, {literal}")
+        text = f"a wildcard must be a whole word between dots, {literal}"
+        fix = "Put dots around the wildcard, or bind each key"
+        yield Problem(Cause.IGNORED_WILDCARD, binding, text, _LITERAL, own_fix=fix)
     elif kind == "headers" and pattern not in ((), ANY) and not binding.conditions:
         text = f"the {kind} exchange {exchange.name} ignores the key {binding.key}"
         if binding.key not in (binding.source, binding.destination):
@@ -300,7 +317,9 @@ def _find_ignored_fanout_keys(traffic: Traffic) -> Problems:
         keys = vhost.list_ignored_keys(exchange) if exchange.routing_type == "fanout" and name not in skipped else {}
         if any(own - {name, destination} for destination, own in keys.items()):
             text = f"the fanout exchange {name} ignores keys, so each message goes to all of {format_names(list(keys))}"
-            yield Problem(Cause.IGNORED_CONDITION, vhost.get_subject(name), text, INTENDED, root="fanout", target=name)
+            subject = vhost.get_subject(name)
+            fix = "Use a direct or a topic exchange"
+            yield Problem(Cause.IGNORED_CONDITION, subject, text, INTENDED, root="fanout", target=name, own_fix=fix)
 
 
 def _check_binding_arguments(exchange: Exchange, binding: Binding) -> Problems:
@@ -315,12 +334,16 @@ def _check_binding_arguments(exchange: Exchange, binding: Binding) -> Problems:
                 Cause.IGNORED_CONDITION,
                 binding,
                 f"{exchange.name} takes {name} for a header{format_suggestion('x-match')}",
+                _LITERAL,
+                own_fix=_CORRECT_ARGUMENTS,
             )
     if skipped := sorted(binding.arguments.keys() - binding.conditions.keys() - {"x-match"}):
         yield Problem(
             Cause.IGNORED_CONDITION,
             binding,
             f"{exchange.name} ignores {', '.join(skipped)} unless x-match is all-with-x or any-with-x",
+            own_fix=_CORRECT_ARGUMENTS,
         )
     elif binding.match_mode.startswith("any") and not binding.conditions:
-        yield Problem(Cause.IGNORED_CONDITION, binding, "x-match is any, but it lists no header, so no message matches")
+        text = "x-match is any, but it lists no header, so no message matches"
+        yield Problem(Cause.IGNORED_CONDITION, binding, text, own_fix=_CORRECT_ARGUMENTS)

@@ -240,4 +240,5 @@ def _is_implicit(binding: _Item) -> bool:
 
 def _report_optional_exchange(item: _Item, name: str) -> Problem:
     text = f"the exchange {name} exists only with {_ON_REQUEST[name]}, and only in one vhost. Without it, {REFUSED}"
-    return item.report(Cause.MISSING_EXCHANGE, text, "the broker has that exchange in this vhost", root=name)
+    fix = "Enable the exchange, or remove the entry"
+    return item.report(Cause.MISSING_EXCHANGE, text, "the broker has that exchange in this vhost", root=name, fix=fix)

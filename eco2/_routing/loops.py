@@ -163,7 +163,10 @@ def _make_problem(traffic: Traffic, cause: Cause, start: Arrival, text: str, dou
         doubt = doubt or "publishers use other keys"
     source = traffic.vhost.find_source(queue, "dead-letter-exchange") or queue
     root = root or traffic.dead_letters[start].exchange or "amq.default"
-    return Problem(cause, source, text, doubt, root=root, target=queue.name)
+    # Without its TTL, a queue that is its own target would have a rejection loop.
+    is_own_target = cause is Cause.EXPIRY_CYCLE and queue in traffic.receivers[traffic.dead_letters[start]]
+    fix = "End the route in a queue without a TTL" if is_own_target else ""
+    return Problem(cause, source, text, doubt, root=root, target=queue.name, own_fix=fix)
 
 
 def _describe(cycle: Sequence[Queue]) -> str:

@@ -84,7 +84,8 @@ def _check_lifetime(vhost: VhostModel, queue: Queue, *, is_last_keeper: bool) ->
     if source := vhost.find_source(queue, "expires"):
         idle = vhost.settings[queue]["expires"]
         text = f"expires deletes {queue.name} and its messages after {idle} ms without a consumer"
-        yield Problem(Cause.TEMPORARY_QUEUE, source, text, doubt, root="expires", target=queue.name)
+        fix = "" if source is queue else "Remove expires from the policy"
+        yield Problem(Cause.TEMPORARY_QUEUE, source, text, doubt, root="expires", target=queue.name, own_fix=fix)
     if queue.auto_delete:
         text = f"{queue.name} is deleted with its messages when its last consumer disconnects"
         yield Problem(Cause.TEMPORARY_QUEUE, queue, text, doubt, root="auto-delete")
@@ -105,7 +106,9 @@ def _check_limits(vhost: VhostModel, queue: Queue, *, is_keeper: bool, is_last_k
         if not source:
             yield from _check_default_limit(vhost, queue, is_keeper=is_keeper)
         elif key not in LENGTHS and not is_retention and not (has_copies and key == "delivery-limit"):
-            yield Problem(Cause.DROPPED_AT_LIMIT, source, text, INTENDED, root=key, target=queue.name)
+            # Without its own delivery limit, a queue has the default one.
+            fix = Cause.DEFAULT_DELIVERY_LIMIT.fix if key == "delivery-limit" else ""
+            yield Problem(Cause.DROPPED_AT_LIMIT, source, text, INTENDED, root=key, target=queue.name, own_fix=fix)
 
 
 def _check_default_limit(vhost: VhostModel, queue: Queue, *, is_keeper: bool) -> Problems:

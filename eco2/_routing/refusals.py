@@ -23,6 +23,7 @@ from .settings import APPLY_TO, QUEUE_TYPES, QUORUM, STREAM, find_intended
 from .vhost import BUILT_IN, VhostModel
 
 DECLARED_ELSEWHERE = "another stack or a client declares it"
+CORRECT_NAME = "Correct the name"
 MATCH_MODES = ("all", "any", "all-with-x", "any-with-x")
 _NAME_BYTES = 255
 
@@ -61,7 +62,12 @@ def _explain_missing_end(vhost: VhostModel, binding: Binding, name: str, *, is_q
     if not binding.to_queue and name == binding.destination and name in vhost.queues:
         return Problem(Cause.INVALID_BINDING, binding, f"{text}: set its destination type to queue", root="type")
     cause = Cause.MISSING_QUEUE if is_queue else Cause.MISSING_EXCHANGE
-    return Problem(cause, binding, text, DECLARED_ELSEWHERE if vhost.may_be_external(name) else "", root=name)
+    doubt = DECLARED_ELSEWHERE if vhost.may_be_external(name) else ""
+    return Problem(cause, binding, text, doubt, root=name, own_fix="" if can_declare(name) else CORRECT_NAME)
+
+
+def can_declare(name: str) -> bool:
+    return 0 < len(name.encode()) <= _NAME_BYTES and not name.startswith("amq.")
 
 
 def check_plugin(vhost: VhostModel, subject: Declared, feature: str, plugin: str) -> Problems:
@@ -117,6 +123,7 @@ def _check_queue(vhost: VhostModel, queue: Queue) -> Problems:
             Cause.INVALID_POLICY,
             queue,
             "the broker cannot merge the queue-master-locator of a policy and an operator policy",
+            own_fix="Remove that key from one of them",
         )
 
 
@@ -209,7 +216,7 @@ def _check_policy(vhost: VhostModel, policy: Policy) -> Problems:
             f"it applies to {policy.apply_to!r}, which is not one of {', '.join(APPLY_TO)}",
         )
     if not policy.definition:
-        yield Problem(Cause.INVALID_POLICY, policy, "its definition is empty")
+        yield Problem(Cause.INVALID_POLICY, policy, "its definition is empty", own_fix="Remove the policy")
     yield from _check_policy_keys(vhost, policy)
     yield from _check_delayed_retry(vhost, policy)
 
@@ -236,7 +243,9 @@ def _check_mirroring(vhost: VhostModel, policy: Policy, key: str) -> Problems:
     if not is_before_4(vhost.series):
         text = f"there is no policy key {key}, because RabbitMQ 4.0 removed the mirroring of classic queues"
         doubt = "" if vhost.series else "the broker runs RabbitMQ 3"
-        yield Problem(Cause.QUEUE_MIRRORING, policy, text, doubt, root="ha-")
+        has_other_keys = not all(other.startswith("ha-") for other in policy.definition)
+        fix = "" if has_other_keys else "Remove the policy, and use quorum queues for replication"
+        yield Problem(Cause.QUEUE_MIRRORING, policy, text, doubt, root="ha-", own_fix=fix)
 
 
 def _explain_unknown_key(vhost: VhostModel, policy: Policy, key: str) -> Problem:

@@ -16,6 +16,7 @@ from eco2._cli.check.inputs import check_inputs
 from eco2._routing.causes import Cause
 from eco2._routing.versions import Version, parse_rabbitmq_version
 from tests.common.cli.samples import SOUND
+from tests.common.routing_fixes import list_fixed_files
 from tests.containers.support.definitions_loader import LoadingBroker
 from tests.containers.support.load_verdicts import Verdict
 from tests.containers.support.random_definitions import ADDITIONS, BASE, build_document, generate_file
@@ -84,6 +85,18 @@ def test_file_that_only_an_import_accepts_gets_an_advisory(loader: LoadingBroker
     assert all(outcome.error for outcome in loader.load(files))
     assert not any(outcome.error for outcome in loader.load(files, is_import=True))
     assert [[bool(claim.doubt) for claim in judge(file).claims] for file in files] == [[True], [True]]
+
+
+@pytest.mark.long
+def test_broker_loads_the_result_of_each_fix(loader: LoadingBroker, version: Version) -> None:
+    def is_for_this_series(document: dict) -> bool:
+        return (parse_rabbitmq_version(document.get("rabbit_version", "")) or version)[:2] == version[:2]
+
+    documents = list(filter(is_for_this_series, list_fixed_files()))
+    outcomes = loader.load([json.dumps(document).encode() for document in documents])
+    for document, outcome in zip(documents, outcomes, strict=True):
+        queues = {queue["name"] for queue in document.get("queues", ())}
+        assert (outcome.error, set(outcome.queues)) == ("", queues), document
 
 
 def test_findings_agree_with_loader(loader: LoadingBroker, judge: Judge) -> None:

@@ -19,13 +19,12 @@ from eco2 import Exchange, Queue, RabbitMQ, Vhost
 def team(name, exchanges, queues, vhost="shop", **more):
     broker = RabbitMQ.existing("mq", namespace="mq")
     return Vhost(name, broker=broker, vhost=vhost, exchanges=exchanges, queues=queues, **more)
-def shop(kind="topic", **options):
+def shop(**options):
     invoices = Queue(name="invoices", bindings={"events": ["order.*"]}, **options)
-    return team("shop", [Exchange(name="events", type=kind)], [invoices])
+    return team("shop", [Exchange(name="events", type="topic")], [invoices])
 def parking():
     return team("parking", [Exchange(name="dead", type="fanout")], [Queue(name="parked", bindings={"dead": []})])
 """
-WITHOUT_TOPIC = f"{HEAD}shop('direct')"
 MISSPELT = f"{HEAD}shop(policy={{'dead-letter-exchange': 'daed'}}); parking()"
 SHOP_FILE = f"""{HEAD}
 broker = RabbitMQ.existing("mq", namespace="mq")
@@ -45,7 +44,7 @@ def read_objects(stack: OfflineStack) -> dict[str, str]:
 
 
 def test_mistake_changes_no_object(stack: OfflineStack) -> None:
-    assert "literally order.*" in read_messages(stack.run("preview", WITHOUT_TOPIC, fails=True), "error")
+    assert "goes to daed" in read_messages(stack.run("preview", MISSPELT, fails=True), "error")
     assert "accept=['no-route:invoices']" in read_messages(stack.run(UP, SHOP_FILE, fails=True), "error")
     assert read_objects(stack) == {}
 
@@ -95,6 +94,6 @@ def test_route_may_be_completed_elsewhere_in_the_program(stack: OfflineStack, ca
 
 @pytest.mark.long
 def test_render_refuses_a_mistake(tmp_path: Path) -> None:
-    project = create_small_project(tmp_path, WITHOUT_TOPIC)
-    assert "literally order.*" in project.shell("eco2 render --out manifests", fails=True)
+    project = create_small_project(tmp_path, MISSPELT)
+    assert "goes to daed" in project.shell("eco2 render --out manifests", fails=True)
     assert not (project.folder / "manifests").exists()

@@ -17,14 +17,16 @@ import pulumi
 from eco2._routing import objects
 from eco2._routing.acceptance import Acceptances
 from eco2._routing.files import InputError
-from eco2._routing.mistakes import describe_mistakes, list_mistakes
+from eco2._routing.findings import group_problems
+from eco2._routing.ignored import find_literal_routes
+from eco2._routing.mistakes import describe_literal_route, describe_mistakes, list_mistakes
 from eco2._routing.placeholders import has_placeholder
 from eco2._routing.series import NEWEST, PERMIT_KEYS, TRANSIENT_QUEUES
 from eco2._routing.versions import rabbitmq_image_version
 from eco2._routing.vhost import VhostModel
 
 from ..engine.checks import check_strings
-from ..engine.errors import SettingsError, hide_secrets, log_refusal
+from ..engine.errors import SettingsError, hide_secrets, log_refusal, warn_once
 from ..engine.inputs import is_plain
 from ..engine.program import ProgramProgress, current_program
 from .cluster import BrokerArgs
@@ -55,6 +57,8 @@ class Contribution:
     """Patterns for the queues and exchanges that the component expects others to declare and bind."""
     lists_exchanges: bool = False
     """Whether it must list the exchanges of others as existing."""
+    is_file: bool = False
+    """Whether its objects come from a definitions file, which cannot mark an exchange as existing."""
     bound_elsewhere: Sequence[str] = ()
     """The exchanges that are known to have further bindings."""
     resolved: asyncio.Future[tuple[Location, list[_Object]]] = field(init=False)
@@ -229,17 +233,27 @@ def _replace_unknown_numbers(policy: Policy) -> Iterator[tuple[str, Any]]:
 
 
 def _judge(vhost: VhostModel, members: Sequence[Contribution]) -> str:
-    """Returns the error message, or an empty string."""
-    mistakes = [
-        problem
-        for problem in list_mistakes(vhost, lambda problem: getattr(problem.subject.origin, "lists_exchanges", False))
-        if not any(member.accepted.covers(problem) for member in members)
-    ]
+    """Logs the warnings. Returns the error message, or an empty string."""
+    for member, problems in _group_by_member(find_literal_routes(vhost), members).items():
+        for finding in group_problems(problems):
+            warn_once(describe_literal_route(member.title, finding, member.accepted))
+    mistakes = list_mistakes(vhost, lambda problem: getattr(problem.subject.origin, "lists_exchanges", False))
+    return "\n".join(
+        describe_mistakes(member.title, problems, member.accepted, is_file=member.is_file)
+        for member, problems in _group_by_member(mistakes, members).items()
+    )
+
+
+def _group_by_member(
+    problems: Iterable[objects.Problem], members: Sequence[Contribution]
+) -> dict[Contribution, list[objects.Problem]]:
+    """Leaves out the problems that any member accepts."""
     by_member: dict[Contribution, list[objects.Problem]] = {}
-    for problem in mistakes:
-        # A built-in exchange has no declaration.
-        by_member.setdefault(problem.subject.origin or members[0], []).append(problem)
-    return "\n".join(describe_mistakes(member.title, problems) for member, problems in by_member.items())
+    for problem in problems:
+        if not any(member.accepted.covers(problem) for member in members):
+            # A built-in exchange has no declaration.
+            by_member.setdefault(problem.subject.origin or members[0], []).append(problem)
+    return by_member
 
 
 if pulumi.runtime.get_root_resource():

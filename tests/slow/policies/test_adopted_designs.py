@@ -132,7 +132,7 @@ def test_sound_design_gets_exactly_its_advisories(tmp_path: Path, design: str) -
         ("binary delays", queue("delay9", x_message_ttl=1, x_dead_letter_exchange="delay08"), "is not declared"),
         ("consumer group", binding("DLX", "paid.mail.dlq", "paid.mail.dlq"), "matches no binding"),
         ("consumer group", queue("paid.mail.dlq", x_expires=1000), "expires deletes paid.mail.dlq"),
-        ("delay by header", binding("later", "minute", match="all", delay="60"), "the closest name is x-match"),
+        ("delay by header", binding("later", "minute", x_match="all", x_delay="60"), "ignores x-delay unless"),
         ("partitions", binding("hash", "a"), "needs a weight"),
         ("partitions", exchange("hash", "x-consistent-hash", x_hash_header="a"), "the closest name is hash-header"),
         ("partitions", exchange("hash", "x-consistent-hash", hash_header="a", hash_property="timestamp"), "not both"),

@@ -71,8 +71,6 @@ CASES = [
     mistake(DUPLICATE, "deletes it with all", plain("Vhost", "a", name="/"), plain("Vhost", "b", name="/")),
     mistake(IGNORED, "ignores the whole policy orders, and drops rejected messages", orders(queue_mode="lazy")),
     mistake(IGNORED, "does not support delivery-limit", queue("orders", "classic"), orders(delivery_limit=5)),
-    mistake(IGNORED, "the direct exchange dead has no", exchange("dead", "direct"), binding("dead", "parked", "#")),
-    mistake(IGNORED, "a whole word", binding("events", "orders", "order*")),
     mistake(IGNORED, "the same priority", policy("all", ".*", max_length=9)),
     mistake(IGNORED, "does not get dead-letter-exchange", policy("all", ".*", 1, max_length=9)),
     mistake(IGNORED, "the type of orders is quorum", orders(apply_to="classic_queues")),
@@ -251,7 +249,7 @@ def test_vhost_component_must_list_the_exchanges_of_others() -> None:
     unlisted = within("eco2:rabbitmq:Vhost", queue("mail", x_dead_letter_exchange="theirs"))
     [line] = analyze([unlisted])
     assert line.startswith(f"blocked {LOSS}")
-    assert "existing=True" in line
+    assert "goes to theirs, which is not declared" in line
     assert not analyze([changed(unlisted, "metadata.annotations", {EXISTING_EXCHANGES: "theirs"})])
 
 

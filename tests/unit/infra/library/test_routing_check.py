@@ -80,14 +80,9 @@ def refuse(program: Callable[[], object]) -> tuple[str, Recording]:
 
 
 MISTAKES = {
-    "wildcard in a direct exchange": (
-        lambda **more: shop(exchanges=[Exchange(name="events")], **more),
-        "literally order.*.\n  Fix: Use a topic exchange",
-        "ignored-wildcard:events:invoices",
-    ),
     "misspelt exchange of an adopted queue": (
         lambda **more: shop(replace(ADOPTED, arguments={"x-dead-letter-exchange": "daed"}), **more),
-        "goes to daed, which is not declared or listed with existing=True.\n  Fix: Correct the name",
+        "goes to daed, which is not declared.\n  Fix: Correct the name",
         "missing-exchange:daed",
     ),
     "misspelt exchange of a default queue": (
@@ -102,11 +97,6 @@ MISTAKES = {
         lambda **more: shop(with_policy(dead_letter_exchange=known("daed")), vhost=known("shop"), **more),
         "goes to daed",
         "missing-exchange:daed",
-    ),
-    "invalid value": (
-        lambda **more: shop(with_policy(message_ttl="60s"), **more),
-        "message-ttl is '60s', but must be",
-        "invalid-policy:queue.invoices",
     ),
 }
 
@@ -132,10 +122,56 @@ def test_error_suggests_the_intended_exchange() -> None:
     assert "(the closest name is dead)" in message
 
 
+def test_manual_shows_the_error() -> None:
+    assert refuse(half_bound)[0] in (ROOT / "docs/how-to/queues.md").read_text()
+
+
 def test_accepting_one_mistake_hides_no_other() -> None:
-    queue = with_policy(dead_letter_exchange="daed")
-    message, _ = refuse(lambda: shop(queue, exchanges=[Exchange(name="events")], accept=["missing-exchange:daed"]))
-    assert message.endswith("accept=['ignored-wildcard:events:invoices'].")
+    objects = (EVENTS, DEAD, ORDERS, PARKED, with_policy(dead_letter_exchange="daed"))
+    message, _ = refuse(lambda: team("shop", *objects, accept=["missing-exchange:daed"]))
+    assert "has a routing mistake" in message
+    assert message.endswith("accept=['missing-exchange:daed', 'no-route:orders'].")
+
+
+def test_error_does_not_offer_to_accept_what_the_broker_refuses() -> None:
+    invalid = with_policy(message_ttl="60s")
+    message, recording = refuse(lambda: shop(invalid))
+    assert "message-ttl is '60s', but must be" in message
+    assert "accept" not in message
+    assert not recording.of_kind("Queue")
+    message, _ = refuse(lambda: team("shop", EVENTS, DEAD, ORDERS, PARKED, invalid))
+    assert message.endswith("that the broker does not refuse, pass accept=['no-route:orders'].")
+
+
+def test_queue_of_an_earlier_release_can_keep_its_argument() -> None:
+    queue = Queue(name="a", type="classic", arguments={"x-queue-version": 1})
+    message, _ = refuse(lambda: shop(queue, broker=own_broker("4.4.2")))
+    assert message.endswith("that an earlier release has created, pass accept=['invalid-argument:a'].")
+    assert record(lambda: shop(queue, broker=own_broker("4.4.2"), accept=["invalid-argument:a"])).of_kind("Queue")
+
+
+@pytest.mark.parametrize(
+    ("kind", "binding", "name"),
+    [
+        ("topic", {"routing_key": "irc.#general"}, "ignored-wildcard:chat:bot"),
+        ("direct", {"routing_key": "*"}, "ignored-wildcard:chat:bot"),
+        ("direct", {"routing_key": "order.*"}, "ignored-wildcard:chat:bot"),
+        ("headers", {"arguments": {"match": "any"}}, "ignored-condition:chat:bot"),
+    ],
+)
+def test_route_that_can_be_meant_literally_gets_a_warning(kind: str, binding: dict, name: str, caplog) -> None:
+    def deploy(*accept: str) -> Recording:
+        objects = (Exchange(name="chat", type=kind), Queue(name="bot"))
+        bindings = [Binding(exchange="chat", queue="bot", **binding)]
+        return record(lambda: team("chat", *objects, bindings=bindings, accept=accept))
+
+    stack = deploy()
+    [warning] = (text for text in caplog.messages if "binding from chat to bot" in text)
+    assert warning.endswith(f"If publishers send exactly that, pass accept=['{name}'].")
+    assert [line.split()[0] for line in analyze(as_stack(stack).resources, file="routing")] == ["advisory"]
+    caplog.clear()
+    deploy(name)
+    assert "binding from" not in caplog.text
 
 
 @pytest.mark.parametrize(("accept", "text"), [(["no-rout:a"], "Did you mean no-route?"), ("no-route:a", "accept")])
@@ -216,13 +252,17 @@ STILL_WRONG = {
     "own binding in another vhost": lambda: (half_bound(), plain_resource("Binding", **MISSING_BINDING, vhost="b")),
     "own queue": lambda: (half_bound(), plain_resource("Queue", name="other")),
     "own policy for others": lambda: (half_bound(), plain_resource("Policy", pattern="^other$")),
-    "wildcard beside an own policy": lambda: (shop(exchanges=[Exchange(name="events")]), plain_resource("Policy")),
+    "ignored argument beside an own policy": lambda: (
+        shop(Queue(name="a", arguments={"x-mesage-ttl": 1})),
+        plain_resource("Policy"),
+    ),
     "consumer": lambda: half_bound().client("a", namespace="a", pods={}, consumes=["parked"], subscribes=["events"]),
     "unknown number": lambda: shop(with_policy(dead_letter_exchange="daed", message_ttl=unknown())),
     "unknown vhost": lambda: half_bound(vhost=unknown()),
     "twin vhosts": lambda: [team(name, EVENTS, DEAD, ORDERS, PARKED, vhost=known(name)) for name in "ab"],
     "exchange between exchanges": lambda: shop(
-        exchanges=[EVENTS, DEAD], bindings=[Binding(exchange="dead", to_exchange="events", routing_key="#")]
+        exchanges=[EVENTS, DEAD],
+        bindings=[Binding(exchange="dead", to_exchange="events", arguments={"x-match": "all"})],
     ),
     "alternate exchange": lambda: shop(
         policies=[Policy(name="a", pattern="^events$", apply_to="exchanges", definition={"alternate-exchange": "no"})]
