@@ -55,7 +55,8 @@ class SharedTopology(Topology):
         self._reported: pulumi.Output[None] = pulumi.Output.from_input(log_refusal(self._report_usage()))
 
     def expect_only(self, external: Sequence[str], bound_elsewhere: Sequence[str]) -> None:
-        """Tells the routing check that the definitions are the whole vhost, except for these names."""
+        """Tells the routing check that a definitions file is the whole vhost, except for these names."""
+        self.contribution.is_file = True
         self.contribution.external = external
         self.contribution.bound_elsewhere = bound_elsewhere
 

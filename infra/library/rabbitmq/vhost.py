@@ -276,7 +276,7 @@ def _build_vhost_spec(default_queue_type: str, tags: Sequence[str]) -> dict[str,
 def _report_file(name: str, path: str | Path, file: ImportedFile, accept: Sequence[str]) -> None:
     accepted = parse_accepted(accept)
     if mistakes := [problem for problem in file.review.mistakes if not accepted.covers(problem)]:
-        raise SettingsError(describe_mistakes(str(path), mistakes))
+        raise SettingsError(describe_mistakes(str(path), mistakes, accepted, is_file=True))
     for warning in file.review.warnings:
         warn_once(f"{path}: {warning}")
     if file.omissions:
