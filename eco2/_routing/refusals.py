@@ -134,16 +134,13 @@ def _check_queue_arguments(vhost: VhostModel, queue: Queue) -> Problems:
         if not setting or (setting.is_argument_tolerated and kind not in setting.types):
             continue
         values = setting.argument_values or setting.values
-        if not values.accepts(value):
+        type_doubt = vhost.get_type_doubt(queue)
+        if kind in QUEUE_TYPES and kind not in setting.types and (not type_doubt or values.accepts(value)):
+            text = f"a {kind} queue cannot have the argument {name}"
+            yield Problem(Cause.INVALID_ARGUMENT, queue, text, type_doubt, own_fix="Remove the argument")
+        elif not values.accepts(value):
             yield Problem(
                 Cause.INVALID_ARGUMENT, queue, f"{name} is {value!r}, but must be {values.description}", root=name
-            )
-        elif kind in QUEUE_TYPES and kind not in setting.types:
-            yield Problem(
-                Cause.INVALID_ARGUMENT,
-                queue,
-                f"a {kind} queue cannot have the argument {name}",
-                vhost.get_type_doubt(queue),
             )
         elif name == "x-queue-master-locator":
             yield from _check_master_locator(vhost, queue, name)

@@ -85,6 +85,9 @@ REFUSED = {
         build(queue(max_priority="5")),
         {"Correct": build(queue(max_priority=5)), "or remove the argument, because the broker refuses it": PLAIN},
     ),
+    "argument of another type": Case(
+        Cause.INVALID_ARGUMENT, build(queue(stream_max_segment_size_bytes=1)), {"Remove the argument": PLAIN}
+    ),
     "invalid binding": Case(
         Cause.INVALID_BINDING,
         build(WORK, bind("amq.headers", "work", x_match="some", size=1)),

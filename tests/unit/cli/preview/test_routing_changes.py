@@ -75,15 +75,21 @@ def test_failed_preview_does_not_report_the_resources_that_it_lacks() -> None:
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "is_undecided"),
-    [("4.2.9", "4.3.7", False), ("latest", "4.3.7", False), ("4.2.9", "latest", True), ("4.2.9", "4.4.0", True)],
+    ("old", "new", "series", "is_undecided"),
+    [
+        ("4.2.9", "4.3.7", "4.3", False),
+        ("4.2.9", "4.4.2", "4.4", False),
+        ("latest", "4.3.7", "4.3", False),
+        ("4.2.9", "latest", "4.3 and 4.4", True),
+        ("4.2.9", "5.0.0", "4.4", True),
+    ],
 )
-def test_upgrade_names_what_the_new_series_would_refuse(old: str, new: str, is_undecided: bool) -> None:
+def test_upgrade_names_what_the_new_series_would_refuse(old: str, new: str, series: str, is_undecided: bool) -> None:
     unchanged = binding("events", "orders", "#.a.#.b.#")
     after = shop(broker(f"rabbitmq:{new}"), unchanged)
     text = compare(shop(broker(f"rabbitmq:{old}"), unchanged), after)
     assert text.startswith("Review carefully")
-    assert "Binding events->orders: on RabbitMQ 4.3, the key is" in text
+    assert f"Binding events->orders: on RabbitMQ {series}, the key is" in text
     assert ("Undecided" in text) == is_undecided
     assert compare(after, (*after, queue("unrelated", "classic"))).startswith("No changes")
 
