@@ -1,6 +1,7 @@
 """Finds the declarations that the broker would refuse."""
 
 import re
+from collections.abc import Sequence
 from dataclasses import replace
 
 from .causes import Cause
@@ -13,7 +14,7 @@ from .series import (
     PERMIT_KEYS,
     TRANSIENT_QUEUES,
     VARYING_KEYS,
-    describe_first_series,
+    find_needed_series,
     is_before_4,
     is_modelled,
     is_newer_than_model,
@@ -22,6 +23,7 @@ from .settings import APPLY_TO, QUEUE_TYPES, QUORUM, STREAM, find_intended
 from .vhost import BUILT_IN, VhostModel
 
 DECLARED_ELSEWHERE = "another stack or a client declares it"
+CORRECT_NAME = "Correct the name"
 MATCH_MODES = ("all", "any", "all-with-x", "any-with-x")
 _NAME_BYTES = 255
 
@@ -60,7 +62,12 @@ def _explain_missing_end(vhost: VhostModel, binding: Binding, name: str, *, is_q
     if not binding.to_queue and name == binding.destination and name in vhost.queues:
         return Problem(Cause.INVALID_BINDING, binding, f"{text}: set its destination type to queue", root="type")
     cause = Cause.MISSING_QUEUE if is_queue else Cause.MISSING_EXCHANGE
-    return Problem(cause, binding, text, DECLARED_ELSEWHERE if vhost.may_be_external(name) else "", root=name)
+    doubt = DECLARED_ELSEWHERE if vhost.may_be_external(name) else ""
+    return Problem(cause, binding, text, doubt, root=name, own_fix="" if can_declare(name) else CORRECT_NAME)
+
+
+def can_declare(name: str) -> bool:
+    return 0 < len(name.encode()) <= _NAME_BYTES and not name.startswith("amq.")
 
 
 def check_plugin(vhost: VhostModel, subject: Declared, feature: str, plugin: str) -> Problems:
@@ -74,6 +81,10 @@ def check_plugin(vhost: VhostModel, subject: Declared, feature: str, plugin: str
 
 def format_suggestion(intended: str) -> str:
     return f" (the closest name is {intended})" if intended else ""
+
+
+def suggest_upgrade(needed: str, alternative: str) -> str:
+    return f"Upgrade the broker to {needed}, or {alternative}"
 
 
 def _check_name(target: Destination) -> Problems:
@@ -112,6 +123,7 @@ def _check_queue(vhost: VhostModel, queue: Queue) -> Problems:
             Cause.INVALID_POLICY,
             queue,
             "the broker cannot merge the queue-master-locator of a policy and an operator policy",
+            own_fix="Remove that key from one of them",
         )
 
 
@@ -122,16 +134,13 @@ def _check_queue_arguments(vhost: VhostModel, queue: Queue) -> Problems:
         if not setting or (setting.is_argument_tolerated and kind not in setting.types):
             continue
         values = setting.argument_values or setting.values
-        if not values.accepts(value):
+        type_doubt = vhost.get_type_doubt(queue)
+        if kind in QUEUE_TYPES and kind not in setting.types and (not type_doubt or values.accepts(value)):
+            text = f"a {kind} queue cannot have the argument {name}"
+            yield Problem(Cause.INVALID_ARGUMENT, queue, text, type_doubt, own_fix="Remove the argument")
+        elif not values.accepts(value):
             yield Problem(
                 Cause.INVALID_ARGUMENT, queue, f"{name} is {value!r}, but must be {values.description}", root=name
-            )
-        elif kind in QUEUE_TYPES and kind not in setting.types:
-            yield Problem(
-                Cause.INVALID_ARGUMENT,
-                queue,
-                f"a {kind} queue cannot have the argument {name}",
-                vhost.get_type_doubt(queue),
             )
         elif name == "x-queue-master-locator":
             yield from _check_master_locator(vhost, queue, name)
@@ -193,6 +202,8 @@ def _check_binding(vhost: VhostModel, binding: Binding) -> Problems:
 
 
 def _check_policy(vhost: VhostModel, policy: Policy) -> Problems:
+    if (longest := vhost.behaviour.max_policy_name_bytes) and len(policy.name.encode()) > longest:
+        yield Problem(Cause.INVALID_NAME, policy, f"its name can have at most {longest} bytes")
     if is_invalid_pattern(policy.pattern):
         yield Problem(Cause.INVALID_POLICY, policy, f"the pattern {policy.pattern} is not a regular expression")
     if policy.apply_to not in APPLY_TO:
@@ -202,7 +213,7 @@ def _check_policy(vhost: VhostModel, policy: Policy) -> Problems:
             f"it applies to {policy.apply_to!r}, which is not one of {', '.join(APPLY_TO)}",
         )
     if not policy.definition:
-        yield Problem(Cause.INVALID_POLICY, policy, "its definition is empty")
+        yield Problem(Cause.INVALID_POLICY, policy, "its definition is empty", own_fix="Remove the policy")
     yield from _check_policy_keys(vhost, policy)
     yield from _check_delayed_retry(vhost, policy)
 
@@ -229,17 +240,28 @@ def _check_mirroring(vhost: VhostModel, policy: Policy, key: str) -> Problems:
     if not is_before_4(vhost.series):
         text = f"there is no policy key {key}, because RabbitMQ 4.0 removed the mirroring of classic queues"
         doubt = "" if vhost.series else "the broker runs RabbitMQ 3"
-        yield Problem(Cause.QUEUE_MIRRORING, policy, text, doubt, root="ha-")
+        has_other_keys = not all(other.startswith("ha-") for other in policy.definition)
+        fix = "" if has_other_keys else "Remove the policy, and use quorum queues for replication"
+        yield Problem(Cause.QUEUE_MIRRORING, policy, text, doubt, root="ha-", own_fix=fix)
 
 
 def _explain_unknown_key(vhost: VhostModel, policy: Policy, key: str) -> Problem:
     intended = find_intended(key, vhost.behaviour.policy_keys)
-    remark = describe_first_series(key, vhost.behaviour) or format_suggestion(intended)
+    needed = find_needed_series(key, vhost.behaviour)
     may_be_new = is_newer_than_model(vhost.series) and not intended
     may_exist = may_be_new or (key.startswith(VARYING_KEYS) and not is_modelled(vhost.series))
-    text = f"there is no policy key {key}{remark}"
-    root = describe_first_series(key, vhost.behaviour) or key
-    return Problem(Cause.INVALID_POLICY, policy, text, OTHER_SERIES if may_exist else "", root=root)
+    doubt = OTHER_SERIES if may_exist else ""
+    text = f"there is no policy key {key}"
+    if not needed:
+        return Problem(Cause.INVALID_POLICY, policy, text + format_suggestion(intended), doubt, root=key)
+    keys = [other for other in policy.definition if find_needed_series(other, vhost.behaviour) == needed]
+    fix = suggest_upgrade(needed, f"remove {_name_keys(policy, keys)}")
+    return Problem(Cause.INVALID_POLICY, policy, f"{text} (it needs {needed})", doubt, root=needed, own_fix=fix)
+
+
+def _name_keys(policy: Policy, keys: Sequence[str]) -> str:
+    """Names the policy instead if it has no other keys, because the broker refuses an empty one."""
+    return "the policy" if len(keys) == len(policy.definition) else " and ".join(keys)
 
 
 def _check_delayed_retry(vhost: VhostModel, policy: Policy) -> Problems:
