@@ -11,6 +11,7 @@ from .losses import find_losses
 from .objects import Declared, Problem, Problems, format_names
 from .refusals import find_missing_ends, find_refusals
 from .traffic import Traffic
+from .unrouted import omit_unrouted
 from .vhost import VhostModel
 
 UNREAD = "an object that could not be checked solves it"
@@ -50,6 +51,7 @@ class Finding:
 
 
 def list_problems(vhost: VhostModel) -> list[Problem]:
+    vhost = omit_unrouted(vhost)
     traffic = Traffic(vhost)
     compared = (*find_missing_ends(vhost), *find_ignored(traffic), *find_losses(traffic), *find_loops(traffic))
     return [*find_refusals(vhost), *doubt_if_incomplete(vhost, compared)]

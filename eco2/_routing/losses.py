@@ -37,7 +37,8 @@ def list_discards(vhost: VhostModel, target: Destination) -> dict[str, str]:
     settings = vhost.settings[target]
     if not isinstance(target, Queue):
         text = f"{target.name} drops a message that matches no binding"
-        return {} if settings.get("alternate-exchange") or vhost.is_unused(target) else {"unroutable": text}
+        is_kept = settings.get("alternate-exchange") or target.name in vhost.unrouted
+        return {} if is_kept or vhost.is_unused(target) else {"unroutable": text}
     if "dead-letter-exchange" not in settings:
         return dict.fromkeys(("rejection", "failure"), f"{target.name} drops a rejected message")
     if settings.get("dead-letter-strategy") != "at-least-once":

@@ -112,7 +112,11 @@ class RouteComparison:
             return ""
         route = self._new.route(message)
         is_open = route.is_conditional or route.is_incomplete or route.missing_exchanges or route.missing_queues
-        return "" if route.arrivals or is_open else ". No other declared queue receives them."
+        if route.arrivals or is_open:
+            return ""
+        if kept := vhost.unrouted.get(message.exchange):
+            return f". No other declared queue receives them, except {kept} as unrouted messages."
+        return ". No other declared queue receives them."
 
     def _compare_dead_letters(self, sender: str) -> None:
         """A changed binding of the dead-letter exchange is already described at that exchange."""

@@ -47,6 +47,8 @@ class VhostModel:
     shovel_sources: Collection[str] = ()
     """The exchanges to which a shovel binds a queue of its own."""
     has_unread_objects: bool = False
+    unrouted: Mapping[str, str] = field(default_factory=dict)
+    """For each exchange, the queue that keeps its unrouted messages and is not among the objects. See unrouted.py."""
 
     @cached_property
     def behaviour(self) -> Behaviour:

@@ -20,11 +20,12 @@ from eco2._routing.files import InputError
 from eco2._routing.mistakes import describe_mistakes, list_mistakes
 from eco2._routing.placeholders import has_placeholder
 from eco2._routing.series import NEWEST, PERMIT_KEYS, TRANSIENT_QUEUES, to_series
+from eco2._routing.unrouted import list_conflicts, omit_unrouted
 from eco2._routing.versions import rabbitmq_image_version
 from eco2._routing.vhost import VhostModel
 
 from ..engine.checks import check_strings
-from ..engine.errors import SettingsError, hide_secrets, log_refusal
+from ..engine.errors import SettingsError, hide_secrets, log_refusal, warn_once
 from ..engine.inputs import is_plain
 from ..engine.program import ProgramProgress, current_program
 from .cluster import BrokerArgs
@@ -130,7 +131,9 @@ class RoutingCheck:
             declared = {repr(item) for items in members.values() for item in items} if others else set()
             unread = [describe_object(place, item) for place, item in others if repr(item) not in declared]
             vhost = await self._describe_broker(_build_model(members), members)
-            self._results[key] = _judge(allow_for(vhost, [*resources, *unread]), list(members))
+            for _, warning in list_conflicts(vhost):
+                warn_once(hide_secrets(warning, self._secrets))
+            self._results[key] = _judge(allow_for(omit_unrouted(vhost), [*resources, *unread]), list(members))
         return self._results[key]
 
     async def _describe_broker(self, vhost: VhostModel, members: Iterable[Contribution]) -> VhostModel:
