@@ -4,6 +4,8 @@ import re
 from collections.abc import Collection
 from typing import NamedTuple
 
+from eco2._routing.unrouted import PREFIX as UNROUTED
+
 SETTING = "eco2:unprotect"
 GUIDE = "docs/how-to/change-a-stack.md#delete-data-on-purpose"
 QUEUE = "queue"
@@ -29,6 +31,8 @@ class Subject(NamedTuple):
 
 def list_broker_subjects(kind: str, name: str, queues: Collection[str], owner: str = "") -> list[Subject]:
     """Returns the subjects that a queue or an exchange belongs to. A helper's first subject is the queue it serves."""
+    if name.startswith(UNROUTED):
+        return [Subject(QUEUE, name, owner), Subject("exchange", name.removeprefix(UNROUTED), owner)]
     helper = _HELPER.fullmatch(name)
     served = [Subject(QUEUE, queue, owner) for queue in (helper[1], name) if queue in queues] if helper else []
     return served or [Subject(kind.lower(), name, owner)]

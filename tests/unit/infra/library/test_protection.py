@@ -53,7 +53,12 @@ def count_protected(stack: Recording) -> int:
             | {"Exchange to.invoices", "Exchange dlq.invoices", "Exchange retry.invoices"},
         ),
         (declare_shop, "retry.invoices", {"Queue retry.invoices", "Exchange retry.invoices"}),
-        (declare_shop, " events, db,", {"Exchange events", "Cluster db", "Secret db-password", "Namespace db"}),
+        (
+            declare_shop,
+            " events, db,",
+            {"Exchange events", "Exchange eco2.unrouted.events", "Queue eco2.unrouted.events"}
+            | {"Cluster db", "Secret db-password", "Namespace db"},
+        ),
         (declare_shop, "redis/shop", {"StatefulSet shop", "Secret shop-password", "Namespace shop"}),
         (
             declare_shop,
