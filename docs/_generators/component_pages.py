@@ -33,7 +33,30 @@ A message keeps its routing key on all of these routes. A quorum queue dead-lett
 While `dlq.NAME` is full, further dead letters stay in their queue and count towards its limit. A classic or `drop-head`
 queue would drop them, so its dead-letter queue has no size limit.
 
-RabbitMQ drops a message that matches no binding. Publish with confirms and the `mandatory` flag to detect that.
+## Unrouted messages
+
+A direct exchange keeps a message that matches none of its bindings in the queue `eco2.unrouted.NAME`. It alerts like a
+dead letter, and you can [send it again](../../how-to/queues.md#resend-unrouted-messages). A policy of the same name
+sets the alternate exchange, so clients need no further permission or argument.
+
+The queue never refuses a publisher. **Above 256 MiB or 100,000 messages, it drops the oldest.** A message with an
+`expiration` still expires.
+
+These exchanges get no such queue:
+
+- One with `keep_unrouted=False`. Use that if publishers rely on `mandatory`, or if the exchange is meant to filter.
+- One of another type, with `existing=True`, or from a definitions file.
+- One with its own alternate exchange, as an argument or in a policy of the component.
+- One that gets the at-least-once dead letters of the component's queues, or has a word such as `dlx` or `dead` in its
+    name. A quorum queue holds the dead letters that it cannot route.
+
+Without an alternate exchange, RabbitMQ drops an unrouted message. Publish with confirms and `mandatory` to detect that.
+
+RabbitMQ applies only one policy to an exchange, and yours outrank this one. If yours has no `alternate-exchange`, the
+update and `eco2 doctor` warn that messages are dropped.
+
+The queue is protected. To delete it, name it or its exchange in
+[`eco2:unprotect`](../../how-to/change-a-stack.md#delete-data-on-purpose).
 
 ## What a consumer does
 
@@ -74,6 +97,8 @@ user. It refuses if a policy limits that queue's deliveries, because reading cou
 - `--queue NAME` selects the messages that failed in that queue, even if it shares its dead-letter queue with others.
   `--queue dlq.NAME` selects the whole dead-letter queue.
 - `retry` sends a message only to the queue in which it failed, or to the one in `--to`.
+- `retry` sends an [unrouted message](#unrouted-messages) to its exchange, or to the queue in `--to`. It stays while its
+  key reaches no queue. It has no time, so `--newer-than` skips it.
 - The copy keeps its body, routing key, properties and headers, including your retry counter. It loses `user_id` and the
   broker's failure counts. RabbitMQ removes `expiration` from a dead letter.
 - A dead letter is deleted after the broker has confirmed its copy. If you interrupt the command, run it again. Its last

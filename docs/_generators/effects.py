@@ -46,9 +46,9 @@ COMPONENTS: dict[str, dict[str, Effects]] = {
     },
     "Vhost": {
         "name": _NAME,
-        "exchanges": {"added": IN_PLACE, "removed": DELETES_EXCHANGE},
+        "exchanges": {"added": IN_PLACE, "direct one removed": LOSES_DATA, "other one removed": DELETES_EXCHANGE},
         "queues": {"added": IN_PLACE, "removed": LOSES_DATA},
-        "policies": _LIMITS,
+        "policies": {"first `alternate-exchange` of a direct exchange": LOSES_DATA, **_LIMITS},
         **_always(REFUSED, "broker vhost"),
         **_always(IN_PLACE, "bindings create_vhost default_queue_type tags alert_backlog accept"),
     },
@@ -64,7 +64,8 @@ COMPONENTS: dict[str, dict[str, Effects]] = {
     },
     "Exchange": {
         "existing": {"set on its only declaration": REFUSED, "otherwise": IN_PLACE},
-        **_always(DELETES_EXCHANGE, "name"),
+        "name": {"of a direct exchange": LOSES_DATA, "otherwise": DELETES_EXCHANGE},
+        "keep_unrouted": {"turned on": IN_PLACE, "turned off": LOSES_DATA},
         **_always(REFUSED, "type arguments durable auto_delete"),
     },
     "PostgreSQL": {

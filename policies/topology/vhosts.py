@@ -11,6 +11,7 @@ from eco2._routing.objects import Declared
 from eco2._routing.series import PERMIT_KEYS, Series, to_series
 from eco2._routing.settings import CLASSIC
 from eco2._routing.traffic import Traffic
+from eco2._routing.unrouted import omit_unrouted
 from eco2._routing.versions import rabbitmq_image_version
 from eco2._routing.vhost import VhostModel
 
@@ -46,7 +47,7 @@ class DeclaredVhost:
 
     @cached_property
     def vhost(self) -> VhostModel:
-        return VhostModel(
+        declared = VhostModel(
             objects=list(filter(None, self._objects)),
             default_queue_type=self._find_default_queue_type(),
             plugins=list_plugins(self.broker) if self.broker else None,
@@ -57,6 +58,7 @@ class DeclaredVhost:
             shovel_sources=self._list_shovel_sources(),
             has_unread_objects=bool(self.unread) or self.may_have_more,
         )
+        return omit_unrouted(declared)
 
     @cached_property
     def accepted(self) -> Acceptances:

@@ -151,6 +151,20 @@ def test_queue_moves_from_the_file_into_python(project: Project, management: htt
     assert_nothing_is_lost(project, management)
 
 
+def test_unrouted_message_is_resent_once_it_has_a_binding(project: Project, management: httpx.Client) -> None:
+    broker = Broker(management, "legacy")
+    broker.publish("work", "late", "4")
+    assert "eco2.unrouted.work" in project.run("eco2 dead-letters list --reason unrouted")
+    retry = "eco2 dead-letters retry --reason unrouted --yes --vhost legacy"
+    assert "stays: 'work' routes its key to no queue" in project.run(f"! {retry}")
+
+    management.put("/api/queues/legacy/late", json={"durable": True}).raise_for_status()
+    management.post("/api/bindings/legacy/e/work/q/late", json={"routing_key": "late"}).raise_for_status()
+    assert "Sent again: 1." in project.run(retry)
+    assert (len(broker.messages("late")), broker.messages("eco2.unrouted.work")) == (1, [])
+    management.delete("/api/queues/legacy/late").raise_for_status()
+
+
 def test_dead_letter_is_replayed(project: Project, management: httpx.Client) -> None:
     rejection = {"count": 1, "ackmode": "reject_requeue_false", "encoding": "auto"}
     management.post("/api/queues/shop/invoices/get", json=rejection).raise_for_status()

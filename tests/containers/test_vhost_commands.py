@@ -6,11 +6,13 @@ import socket
 from base64 import b64decode, b64encode
 from collections.abc import Iterator
 from contextlib import nullcontext
+from dataclasses import replace
 from struct import pack
 
 import amqp
 import pytest
-from eco2 import Binding, Exchange, Queue, Vhost
+from eco2 import Binding, Exchange, Policy, Queue, RabbitMQ, Vhost
+from kombu import Connection
 
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
@@ -35,6 +37,8 @@ POD = {
     "metadata": {"namespace": "mq", "name": "mq-server-0", "labels": LABELS},
     "status": {"conditions": [{"type": "Ready", "status": "True"}]},
 }
+ORDERS = Exchange(name="orders")
+UNROUTED = "eco2.unrouted.orders"
 TYPED_HEADERS = {
     b"long": b"l" + pack(">q", 7),
     b"short": b"s" + pack(">h", -7),
@@ -354,6 +358,109 @@ def test_reading_keeps_the_order_and_discard_empties_a_long_queue(shop: Shop) ->
         assert [int(letter.summary["message_id"]) for letter in shop.read_letters()] == list(range(3000))
     assert shop.dead_letters("discard --all --yes").endswith("Discarded: 3000.\n")
     shop.expect("dlq.invoices", 0)
+
+
+def deploy_orders(shop: Shop, *keys: str, exchange: Exchange = ORDERS, **arguments) -> None:
+    queues = [Queue(name="invoices", bindings={"orders": keys}), *arguments.pop("queues", ())]
+
+    def program(mq: RabbitMQ) -> None:
+        vhost = Vhost("shop", broker=mq, vhost=shop.vhost.vhost, exchanges=[exchange], queues=queues, **arguments)
+        vhost.client("api", namespace="shop", pods={}, publishes=["orders"], declares=["orders"])
+
+    shop.run_program(program)
+
+
+def publish(connection, key: str, body: str | bytes = "", exchange: str = "orders", **properties) -> None:
+    """Raises an error if the broker returns or refuses the message."""
+    with connection.channel() as channel:
+        channel.basic_publish_confirm(amqp.Message(body, **properties), exchange, key, mandatory=True)
+
+
+def test_unrouted_message_is_kept_until_a_binding_matches(shop: Shop) -> None:
+    deploy_orders(shop, "paid", exchange=replace(ORDERS, keep_unrouted=False))
+    with pytest.raises(amqp.ChannelError, match="NO_ROUTE"):
+        publish(shop.connection, "payed")
+
+    deploy_orders(shop, "paid")
+    with Connection(shop.vhost.urls["api"]) as client:
+        client.default_channel.exchange_declare("orders", "direct", durable=True, auto_delete=False)
+        for key in ("payed", "sent"):
+            publish(client, key, key, message_id=key)
+    rows = shop.dead_letters("list --reason unrouted").splitlines()[1:]
+    assert [row.split() for row in rows] == [[UNROUTED, key, "unrouted", "-", key] for key in ("payed", "sent")]
+    assert shop.dead_letters("retry --all --yes", code=2).count("stays: 'orders' routes its key to no queue") == 2
+    shop.expect(UNROUTED, 2)
+
+    deploy_orders(shop, "paid", "payed")
+    assert "payed  -> invoices" in shop.dead_letters(f"retry --queue {UNROUTED} --yes", code=2)
+    shop.expect(UNROUTED, 1)
+    assert take(shop.vhost, "invoices")["exchange"] == "orders"
+    shop.dead_letters("retry --routing-key sent --to invoices --yes")
+    assert take(shop.vhost, "invoices")["payload"] == "sent"
+    shop.expect(UNROUTED, 0)
+    assert shop.compare() == ""
+
+
+@pytest.mark.long
+def test_unrouted_message_survives_a_binding_that_disappears_during_the_retry(shop: Shop) -> None:
+    deploy_orders(shop, "paid")
+    publish(shop.connection, "payed", "42")
+    with open_session(shop.address, *shop.login.values(), shop.vhost.vhost, [UNROUTED], has_tls=False) as session:
+        session.move([(letter, "orders") for letter in session.read()])
+    shop.expect(UNROUTED, 1)
+    assert take(shop.vhost, UNROUTED)["payload"] == "42"
+
+
+@pytest.mark.long
+def test_unrouted_retry_repeats_no_delivery_and_evicts_no_message(shop: Shop) -> None:
+    audit = Queue(name="audit", bindings={"amq.fanout": []})
+    last = Queue(name="last", policy={"max-length": 1, "overflow": "drop-head"})
+    forward = Binding(exchange="amq.fanout", to_exchange="orders")
+    deploy_orders(shop, "paid", queues=[audit, last], bindings=[forward])
+    for body in "12":
+        publish(shop.connection, "sent", body, "amq.fanout")
+    shop.request("POST", "bindings", "e/orders/q/last", routing_key="sent")
+    with shop.connection.channel() as channel:
+        subscriber = channel.queue_declare(exclusive=True, arguments={"x-max-length": 5}).queue
+        channel.queue_bind(subscriber, "orders", "sent")
+    assert "stays: last is full" in shop.dead_letters("retry --all --yes", code=2)
+    for queue, count in {"audit": 2, "last": 1, subscriber: 1, UNROUTED: 1}.items():
+        shop.expect(queue, count)
+
+
+@pytest.mark.long
+def test_full_queue_of_unrouted_messages_refuses_no_publisher(shop: Shop) -> None:
+    refusing = Policy(name="all", pattern=".*", definition={"max-length": 1, "overflow": "reject-publish"})
+    deploy_orders(shop, "paid", policies=[refusing])
+    for _ in range(40):
+        publish(shop.connection, "payed", bytes(8 * 2**20))
+    shop.expect(UNROUTED, 32)
+    shop.dead_letters("list --limit 32")
+    shop.expect(UNROUTED, 32)
+
+
+@pytest.mark.long
+def test_policy_by_hand_outranks_that_for_unrouted_messages(shop: Shop) -> None:
+    deploy_orders(shop, "paid")
+    scope = {"pattern": "^orders$", "apply-to": "all", "priority": -1}
+    shop.request("PUT", "policies", "theirs", definition={"alternate-exchange": "to.invoices"}, **scope)
+    publish(shop.connection, "payed")
+    shop.expect("invoices", 1)
+    assert shop.compare() == ""
+
+    shop.request("PUT", "policies", "theirs", definition={"max-length": 5}, **scope)
+    with pytest.raises(amqp.ChannelError, match="NO_ROUTE"):
+        publish(shop.connection, "payed")
+    assert "'orders' drops the messages that match no binding" in shop.compare()
+
+
+@pytest.mark.long
+def test_doctor_reports_foreign_dead_letters_that_can_become_unrouted(shop: Shop) -> None:
+    deploy_orders(shop, "paid")
+    settings = {"queue-type": "quorum", "dead-letter-strategy": "at-least-once", "overflow": "reject-publish"}
+    arguments = {f"x-{key}": value for key, value in (settings | {"dead-letter-exchange": "orders"}).items()}
+    shop.request("PUT", "queues", "theirs", durable=True, arguments=arguments)
+    assert "To hold them in 'theirs' instead, pass keep_unrouted=False" in shop.compare()
 
 
 def test_doctor_reports_changes_by_hand(shop: Shop) -> None:

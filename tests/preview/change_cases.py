@@ -125,6 +125,15 @@ def dead_letter_policies(owner: str) -> Iterator[Case]:
     yield case(owner, "dead_letter_policy", {"max-length-bytes": 2**30}, "otherwise")
 
 
+def direct_exchange() -> list[object]:
+    return [eco2.Exchange(name="events")]
+
+
+def own_alternate() -> list[object]:
+    definition = {"alternate-exchange": "to.orders"}
+    return [eco2.Policy(name="rest", pattern="^events$", apply_to="exchanges", definition=definition)]
+
+
 def vhost_cases() -> Iterator[Case]:
     """The values are functions, because the releases lack these classes."""
     row = partial(case, "Vhost")
@@ -134,8 +143,10 @@ def vhost_cases() -> Iterator[Case]:
     yield row("vhost", "other", refusal="from shop to other")
     yield row("queues", lambda: [eco2.Queue(name="orders"), eco2.Queue(name="mails")], "added")
     yield row("queues", [], "removed")
-    yield row("exchanges", lambda: [eco2.Exchange(name="events")], "added")
-    yield row("exchanges", [], "removed", exchanges=lambda: [eco2.Exchange(name="events")])
+    yield row("exchanges", direct_exchange, "added")
+    yield row("exchanges", [], "direct one removed", exchanges=direct_exchange)
+    yield row("exchanges", [], "other one removed", exchanges=lambda: [eco2.Exchange(name="events", type="topic")])
+    yield row("policies", own_alternate, "first `alternate-exchange` of a direct exchange", exchanges=direct_exchange)
     yield row("bindings", lambda: [eco2.Binding(exchange="amq.topic", queue="orders", routing_key="#")])
     for change, limits in ((DROPS, {"max-length": 1}), ("otherwise", {"consumer-timeout": 3_600_000})):
         yield row("policies", partial(policies_for_orders, limits), change, queues=plain_orders)
@@ -155,7 +166,10 @@ def queue_and_exchange_cases() -> Iterator[Case]:
     yield from dead_letter_policies("Queue")
     yield row("defaults", False, "turned off")
     yield from any_change("Queue", name="other", bindings={"amq.topic": ["#"]}, redelivery_delay="5s")
-    yield case("Exchange", "name", "other")
+    yield case("Exchange", "name", "other", "of a direct exchange")
+    yield case("Exchange", "name", "other", "otherwise", type="topic")
+    yield case("Exchange", "keep_unrouted", True, "turned on", keep_unrouted=False)
+    yield case("Exchange", "keep_unrouted", False, "turned off")
     yield case("Exchange", "existing", False, "otherwise", existing=True)
     yield case("Exchange", "existing", True, "set on its only declaration", DELETION)
     for owner, kind in (("Queue", "classic"), ("Exchange", "topic")):

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from eco2._cli.broker_pod import BrokerPod, list_settings
 from eco2._engine.kubectl import Object
 
-COLUMNS = ("type", "arguments", "effective_policy_definition", "messages_ready", "message_bytes_ready")
-"""The columns of `rabbitmqctl list_queues` that this module needs."""
+COLUMNS = ("type", "arguments", "effective_policy_definition", "messages_ready", "message_bytes_ready", "exclusive")
+"""The columns of `rabbitmqctl list_queues` that a retry needs."""
 
 
 @dataclass

@@ -17,7 +17,8 @@ from app.deadletters import reading
 from eco2._base.errors import CliError
 from eco2._cli.dead_letters.letter import Letter
 from eco2._cli.dead_letters.properties import Properties
-from infra.library.rabbitmq.dead_letters import dead_letter_queue
+from eco2._cli.dead_letters.unrouted import UnroutedLetter, holding_queue
+from eco2._routing.unrouted import is_for_unrouted
 
 _SECONDS = 60
 _CONTENT_HEADER_FRAME = 2
@@ -41,7 +42,7 @@ class Session:
     def __init__(self, consuming: amqp.Connection, publishing: amqp.Connection, owners: Sequence[str]) -> None:
         self._consuming = consuming
         self._publishing = publishing
-        self._owners = {dead_letter_queue(owner): owner for owner in owners}
+        self._owners = {holding_queue(owner): owner for owner in owners}
         self._published = 0
         self._confirms: dict[int, bool | None] = {}
         self._channel = publishing.channel()
@@ -59,7 +60,8 @@ class Session:
     def read(self) -> Iterator[Letter]:
         with _explain_errors("The dead letters cannot be read"):
             for queue, message in self.reader:
-                yield Letter(
+                kind = UnroutedLetter if is_for_unrouted(queue) else Letter
+                yield kind(
                     owner=self._owners[queue],
                     channel=message.channel,
                     delivery_tag=message.delivery_tag,
@@ -91,7 +93,7 @@ class Session:
 
     @_explain_errors("The connection to the broker has failed")
     def delete(self, letter: Letter) -> None:
-        self.reader.delete(dead_letter_queue(letter.owner), letter.channel, letter.delivery_tag)
+        self.reader.delete(holding_queue(letter.owner), letter.channel, letter.delivery_tag)
 
     @_explain_errors("The connection to the broker has failed")
     def close(self) -> None:

@@ -1,17 +1,16 @@
 """Lists, shows, retries and discards the dead letters of a ``Vhost``'s queues."""
 
 from argparse import Namespace
-from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from itertools import islice
 from operator import attrgetter, itemgetter
 
 from app.deadletters import selection as selecting
-from eco2._base.console import say, say_to_stderr
+from eco2._base.console import replace_control_characters, say, say_to_stderr
 from eco2._base.errors import CliError
-from eco2._cli.broker_pod import BrokerPod, find_ready_pod, list_settings
-from eco2._cli.dead_letters.capacity import COLUMNS, Capacity, find_capacity
+from eco2._cli.broker_pod import find_ready_pod, list_settings
+from eco2._cli.dead_letters.capacity import COLUMNS
 from eco2._cli.dead_letters.letter import HEADING, Letter
 from eco2._cli.dead_letters.options import (
     CHANGING_ACTIONS,
@@ -24,17 +23,15 @@ from eco2._cli.dead_letters.options import (
     warn_about_unknown_reason,
 )
 from eco2._cli.dead_letters.session import Session
+from eco2._cli.dead_letters.targets import Targets
+from eco2._cli.dead_letters.unrouted import holding_queue
 from eco2._cli.dead_letters.vhosts import DeployedVhost
 from eco2._engine.kubectl import ClusterClient, Object
-from infra.library.rabbitmq.dead_letters import dead_letter_queue
-from infra.library.rabbitmq.queue_defaults import inbound_exchange
 
 _DEFAULT_LIMITS = {"list": 100, "show": 1}
 _BATCH = 50
 """How many retries wait for their confirms together. An interruption can duplicate those."""
 _TOTALS = {"retry": ("Would send again", "Sent again"), "discard": ("Would discard", "Discarded")}
-
-_Targets = Mapping[str, Capacity | None]
 
 
 def run_in_vhost(cluster: ClusterClient, vhost: DeployedVhost, arguments: Namespace) -> int:
@@ -48,7 +45,7 @@ def run_in_vhost(cluster: ClusterClient, vhost: DeployedVhost, arguments: Namesp
     listing = server.list_queues(vhost.name, *COLUMNS)
     owners, failed_in = _select_queues(vhost, listing, arguments.queue)
     _require_unlimited_deliveries(listing, vhost.name, owners)
-    targets = _list_targets(server, vhost.name, listing, arguments.to) if arguments.action == "retry" else {}
+    targets = Targets(server, vhost, listing, arguments.to) if arguments.action == "retry" else None
     with vhost.connect(server, owners) as session:
         letters = _filter_letters(session.read(), arguments, failed_in, max_age)
         try:
@@ -75,9 +72,9 @@ def _select_queues(
     vhost: DeployedVhost, listing: Mapping[str, Object], wanted: str | None
 ) -> tuple[Sequence[str], str | None]:
     """Returns the owners of the dead-letter queues to read, and the queue in which a letter must have failed."""
-    owners = {dead_letter_queue(queue): queue for queue in vhost.queues}
+    owners = {holding_queue(owner): owner for owner in vhost.owners}
     if wanted is None:
-        return vhost.queues, None
+        return vhost.owners, None
     if wanted in owners:
         return [owners[wanted]], None
     if wanted in vhost.queues:
@@ -87,13 +84,13 @@ def _select_queues(
         # Any other exchange can be bound to any of the dead-letter queues.
         return [owners[exchanges[0]]] if len(exchanges) == 1 and exchanges[0] in owners else vhost.queues, wanted
     raise InapplicableOption(
-        f"No Vhost declares a dead-letter queue for {wanted!r}. Choose from: {', '.join(vhost.queues)}."
+        f"No Vhost declares a dead-letter queue for {wanted!r}. Choose from: {', '.join(vhost.owners)}."
     )
 
 
 def _require_unlimited_deliveries(listing: Mapping[str, Object], vhost: str, queues: Sequence[str]) -> None:
     """Reading a message counts as a delivery, and a quorum queue drops a message at its delivery limit."""
-    for name in map(dead_letter_queue, queues):
+    for name in map(holding_queue, queues):
         if name not in listing:
             raise CliError(f"The vhost {vhost} lacks the queue {name}. Run `eco2 doctor`.")
         if dict(listing[name].get("effective_policy_definition") or ()).get("delivery-limit", 0) >= 0:
@@ -101,19 +98,6 @@ def _require_unlimited_deliveries(listing: Mapping[str, Object], vhost: str, que
                 f"Reading {name} could delete messages, because the broker does not report a delivery-limit of -1 for "
                 "it. Remove that limit from operator policies and dead_letter_policy, and run `eco2 doctor`."
             )
-
-
-def _list_targets(server: BrokerPod, vhost: str, listing: Mapping[str, Object], required: str | None) -> _Targets:
-    """Returns the queues whose inbound exchange leads to them and to nothing else."""
-    destinations = defaultdict(set)
-    bindings = server.list_bindings(vhost)
-    for binding in bindings:
-        destinations[binding["source_name"]].add((binding["destination_kind"], binding["destination_name"]))
-    names = sorted({binding["destination_name"] for binding in bindings})
-    targets = [name for name in names if destinations[inbound_exchange(name)] == {("queue", name)}]
-    if required is not None and required not in targets:
-        raise CliError(f"--to must be one of these queues (got {required!r}): {', '.join(targets)}.")
-    return {name: find_capacity(server, vhost, listing[name]) for name in targets if name in listing}
 
 
 def _filter_letters(
@@ -144,14 +128,14 @@ def _print_letters(session: Session, letters: Iterator[Letter], arguments: Names
 
 
 def _change_letters(
-    session: Session, letters: Iterator[Letter], targets: _Targets, arguments: Namespace
+    session: Session, letters: Iterator[Letter], targets: Targets | None, arguments: Namespace
 ) -> tuple[int, int]:
-    """Returns how many letters were sent or discarded, and how many stay."""
+    """Returns how many letters were sent, or without ``targets`` discarded, and how many stay."""
     letters = _apply_limit(session, letters, arguments)
     keys = []
     left = 0
     while batch := list(islice(letters, _BATCH)):
-        if arguments.action == "retry":
+        if targets:
             left += _retry(session, batch, targets, arguments)
         else:
             _discard(session, batch, arguments)
@@ -182,26 +166,18 @@ def _discard(session: Session, batch: Sequence[Letter], arguments: Namespace) ->
             session.delete(letter)
 
 
-def _retry(session: Session, batch: Sequence[Letter], targets: _Targets, arguments: Namespace) -> int:
+def _retry(session: Session, batch: Sequence[Letter], targets: Targets, arguments: Namespace) -> int:
     """Returns how many letters stay."""
-    routes = [(letter, arguments.to or letter.queue) for letter in batch]
-    for queue, letter in {queue: letter for letter, queue in routes}.items():
+    routes = [(letter, targets.find_route(letter)) for letter in batch]
+    for queue, letter in {queue: letter for letter, route in routes for queue in route.queues}.items():
         # A dry run sends nothing, so a second count would forget what it has planned.
-        if (capacity := targets.get(queue)) and (arguments.yes or not capacity.is_measured):
+        if (capacity := targets.capacities.get(queue)) and (arguments.yes or not capacity.is_measured):
             capacity.update(session.count(queue)[0], letter.size)
-    plans = [(letter, queue, _reserve_place(letter, queue, targets)) for letter, queue in routes]
-    moves = [(letter, inbound_exchange(queue)) for letter, queue, problem in plans if not problem]
+    plans = [(letter, route, route.problem or targets.reserve(letter, route)) for letter, route in routes]
+    moves = [(letter, route.exchange) for letter, route, problem in plans if not problem]
     refused = session.move(moves) if arguments.yes else []
-    for letter, queue, problem in plans:
-        problem = f"{queue} is full or unavailable" if letter in refused else problem
-        say(f"{letter.format_row()}  " + (f"stays: {problem}" if problem else f"-> {queue}"))
+    for letter, route, problem in plans:
+        problem = f"{' or '.join(route.queues)} is full or unavailable" if letter in refused else problem
+        outcome = f"stays: {problem}" if problem else f"-> {', '.join(route.queues)}"
+        say(f"{letter.format_row()}  {replace_control_characters(outcome)}")
     return len(batch) - len(moves) + len(refused)
-
-
-def _reserve_place(letter: Letter, queue: str, targets: _Targets) -> str:
-    """Returns why the letter cannot be sent to the queue, or an empty string."""
-    if queue not in targets:
-        return f"{inbound_exchange(queue)!r} must lead only to its queue; run `eco2 doctor`, or pass --to"
-    if (capacity := targets[queue]) and not capacity.reserve(letter.size):
-        return f"{queue} is full, and would drop a waiting message"
-    return ""

@@ -3,15 +3,16 @@
 import shlex
 from base64 import b64decode
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from eco2._base.errors import CliError
 from eco2._cli.broker_pod import BrokerPod, find_referenced_broker
 from eco2._cli.dead_letters.session import Session, open_session
 from eco2._cli.port_forward import forward_pod_port
 from eco2._engine.kubectl import Object
+from eco2._routing.unrouted import is_for_unrouted
 from infra.library.rabbitmq.cluster import AMQP_PORT, AMQPS_PORT
 from infra.library.rabbitmq.dead_letters import dead_letter_queue
 from infra.library.rabbitmq.queue_defaults import inbound_exchange
@@ -24,6 +25,12 @@ class DeployedVhost:
     name: str
     queues: Sequence[str]
     """The queues that have a dead-letter queue."""
+    unrouted: Mapping[str, str] = field(default_factory=dict)
+    """The exchange that each queue of unrouted messages serves."""
+
+    @property
+    def owners(self) -> list[str]:
+        return [*self.queues, *sorted(self.unrouted)]
 
     @contextmanager
     def connect(self, server: BrokerPod, owners: Sequence[str]) -> Iterator[Session]:
@@ -46,14 +53,20 @@ class DeployedVhost:
 def list_vhosts(bindings: Sequence[Object]) -> list[DeployedVhost]:
     """Recognises a ``Vhost``'s queue by the Binding objects that lead to it and to its dead-letter queue."""
     routes = defaultdict(set)
+    unrouted: defaultdict[tuple[str, str], dict[str, str]] = defaultdict(dict)
     for binding in bindings:
         spec = binding["spec"]
-        routes[find_referenced_broker(binding), spec["vhost"]].add((spec.get("source"), spec.get("destination")))
+        place = (find_referenced_broker(binding), spec["vhost"])
+        source, destination = spec.get("source", ""), spec.get("destination", "")
+        routes[place].add((source, destination))
+        if source == destination and is_for_unrouted(source):
+            unrouted[place][destination] = spec.get("routingKey", "")
     vhosts = []
     for (broker, name), pairs in sorted(routes.items()):
         reachable = sorted(queue for source, queue in pairs if source == inbound_exchange(queue))
-        if queues := [queue for queue in reachable if (dead_letter_queue(queue), dead_letter_queue(queue)) in pairs]:
-            vhosts.append(DeployedVhost(broker, name, queues))
+        queues = [queue for queue in reachable if (dead_letter_queue(queue), dead_letter_queue(queue)) in pairs]
+        if queues or unrouted[broker, name]:
+            vhosts.append(DeployedVhost(broker, name, queues, unrouted[broker, name]))
     return vhosts
 
 

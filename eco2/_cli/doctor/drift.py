@@ -17,6 +17,8 @@ from eco2._routing.definitions_file import DefinitionsFile, VhostContents
 from eco2._routing.json_file import Entry
 from eco2._routing.objects import Declared, Policy, Queue, compile_pattern
 from eco2._routing.patterns import search
+from eco2._routing.unrouted import PREFIX as UNROUTED
+from eco2._routing.unrouted import list_conflicts
 from eco2._routing.vhost import VhostModel
 
 _SECTIONS = {
@@ -44,6 +46,7 @@ class _Problem(Enum):
     OUTRANKED = auto()
     LIMITED = auto()
     UNDECLARED = auto()
+    UNROUTED = auto()
 
 
 class _Key(NamedTuple):
@@ -88,7 +91,10 @@ def find_differences(applied: Sequence[Object], known: Sequence[Object], export:
     found += _compare_entries(declared, expected, actual)
     found += _find_undeclared_bindings(declared, expected, actual)
     for vhost in sorted(vhosts - lost):
-        found += _find_undeclared_policies(build_vhost_model(export, vhost), declared, expected)
+        model = build_vhost_model(export, vhost)
+        found += _find_undeclared_policies(model, declared, expected)
+        conflicts = (text for exchange, text in list_conflicts(model) if _to_key(exchange) in declared)
+        found += (Difference(_Problem.UNROUTED, vhost, text) for text in conflicts)
     return found
 
 
@@ -126,6 +132,8 @@ def describe_differences(broker: str, differences: Sequence[Difference], restart
             case _Problem.UNDECLARED:
                 remedy = "Declare what you need, and unbind the rest in the management UI."
                 yield warning_finding("topology", f"{place} has {names}, which the stack does not declare. {remedy}")
+            case _Problem.UNROUTED:
+                yield from (warning_finding("topology", f"{place} can lose messages. {text}") for text in subjects)
 
 
 def _is_empty(declared: _Entries, expected: _Entries, actual: _Entries) -> bool:
@@ -250,10 +258,13 @@ def _may_bind(rights: Object, binding: Object) -> bool:
 
 
 def build_vhost_model(export: Object, vhost: str) -> VhostModel:
-    """Returns what the routing model needs to choose policies. Raises ``InputError``."""
+    """Returns what the routing model needs to choose policies and routes. Raises ``InputError``."""
     contents = VhostContents(DefinitionsFile(Entry("", export, {})), vhost)
-    queues = [replace(queue, arguments={_TYPE: contents.get_stated_type(queue)}) for queue in contents.queues]
-    objects = [*queues, *contents.exchanges, *contents.policies, *contents.operator_policies]
+    queues = [
+        replace(queue, arguments={**queue.arguments, _TYPE: contents.get_stated_type(queue)})
+        for queue in contents.queues
+    ]
+    objects = [*queues, *contents.exchanges, *contents.bindings, *contents.policies, *contents.operator_policies]
     return VhostModel(objects=objects, series=contents.file.series)
 
 
@@ -270,7 +281,8 @@ def _find_undeclared_policies(model: VhostModel, declared: _Entries, expected: _
             continue
         limiting = [model.find_policy(target, is_operator=True)]
         if (winner := model.find_policy(target)) and _to_key(winner) not in expected:
-            matching = model.list_matching_policies(target)
+            # The policy for unrouted messages is meant to give way.
+            matching = [item for item in model.list_matching_policies(target) if not item.name.startswith(UNROUTED)]
             own = [policy for policy in matching if _to_key(policy) in declared and policy.priority <= winner.priority]
             for policy in own:
                 yield Difference(_Problem.OUTRANKED, key.vhost, f"{winner.name} instead of {policy.name}")

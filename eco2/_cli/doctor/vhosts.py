@@ -7,6 +7,7 @@ from eco2._cli.doctor.snapshot import join_names
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import Object, namespaced_name
+from eco2._routing.unrouted import is_for_unrouted
 from infra.library.rabbitmq.dead_letters import dead_letter_queue
 
 _PARENT_TYPE = "eco2:rabbitmq:Vhost$"
@@ -26,7 +27,7 @@ def check_vhost(
     specs = {obj["spec"]["name"]: obj["spec"] for obj in objects if obj["kind"] == "Queue"}
     present = {name: queues[name] for name in specs if name in queues}
     readable = [obj["spec"]["permissions"]["read"] for obj in objects if obj["kind"] == "Permission"]
-    dead = {dead_letter_queue(name) for name in specs} & present.keys()
+    dead = {*map(dead_letter_queue, specs), *filter(is_for_unrouted, specs)} & present.keys()
     work = {
         name: queue
         for name, queue in present.items()

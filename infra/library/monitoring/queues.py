@@ -30,7 +30,7 @@ class Wording:
     owner: str = "vhost"
     message: str = "message"
     consumer: str = "client"
-    dead_letter_causes: str = "rejected, expired or delivered too often"
+    dead_letter_causes: str = "rejected, expired, unroutable or delivered too often"
 
 
 @dataclass(frozen=True)

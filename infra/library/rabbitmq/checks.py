@@ -13,7 +13,7 @@ BUILT_IN_EXCHANGES = frozenset(
     f"{RESERVED}{name}"
     for name in ("direct", "fanout", "topic", "headers", "match", "rabbitmq.event", "rabbitmq.log", "rabbitmq.trace")
 )
-_NAME_BYTES = 255
+NAME_BYTES = 255
 """What AMQP 0-9-1 allows for a name or a routing key."""
 _LARGEST_INTEGER = 2**53
 """Pulumi and the operator pass numbers on as floats."""
@@ -68,8 +68,8 @@ def check_binding(binding: Binding, exchanges: Collection[str], queues: Collecti
     subject = f"a binding of the exchange {binding.exchange!r}"
     if bool(binding.queue) == bool(binding.to_exchange):
         raise SettingsError(f"The destination of {subject} must be either a queue or an exchange.")
-    if len(binding.routing_key.encode()) > _NAME_BYTES:
-        raise SettingsError(f"The routing key of {subject} is longer than {_NAME_BYTES} bytes.")
+    if len(binding.routing_key.encode()) > NAME_BYTES:
+        raise SettingsError(f"The routing key of {subject} is longer than {NAME_BYTES} bytes.")
     _check_arguments(subject, binding.arguments)
     if missing := find_missing_end(binding, exchanges, queues):
         raise SettingsError(f"A binding names {missing}, which the definitions do not have.")
@@ -92,8 +92,8 @@ def _check_name(kind: str, name: str) -> None:
 
 @when_known
 def _check_length(kind: str, name: object) -> None:
-    if not isinstance(name, str) or not 0 < len(name.encode()) <= _NAME_BYTES:
-        raise SettingsError(f"The {kind} {name!r} needs a name of 1 to {_NAME_BYTES} bytes.")
+    if not isinstance(name, str) or not 0 < len(name.encode()) <= NAME_BYTES:
+        raise SettingsError(f"The {kind} {name!r} needs a name of 1 to {NAME_BYTES} bytes.")
 
 
 def _check_arguments(subject: str, arguments: Mapping[str, object]) -> None:

@@ -32,6 +32,10 @@ class Exchange:
     """Refers to an exchange that someone else declares, so that bindings and clients can name it. In a ``Topology``,
     setting this on a deployed exchange deletes it.
     """
+    keep_unrouted: bool = True
+    """In a ``Vhost``, a direct exchange keeps the messages that match no binding. Pass ``False`` to drop them, or if
+    publishers rely on the ``mandatory`` flag to get them back.
+    """
 
 
 @accepts_inputs

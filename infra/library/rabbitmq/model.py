@@ -13,6 +13,7 @@ from eco2._routing.settings import APPLY_TO
 from eco2._routing.vhost import VhostModel
 
 from ..engine.errors import warn_once
+from ..engine.inputs import is_plain
 from .definitions import Binding, Definitions, Exchange, Policy, Queue
 
 QUEUE_TARGETS = {"quorum": "quorum_queues", "classic": "classic_queues", "stream": "streams"}
@@ -49,6 +50,18 @@ def is_for_one_name(policy: Policy) -> bool:
 
 def draw_topology(definitions: Definitions, retries: Mapping[str, Sequence[str]]) -> str:
     return draw_vhost(_build_model(definitions), retries)
+
+
+def build_plain_model(definitions: Definitions) -> VhostModel:
+    """Returns a model whose policies lack the values that are Outputs."""
+    vhost = _build_model(definitions)
+    return replace(vhost, objects=list(map(_omit_outputs, vhost.objects)))
+
+
+def _omit_outputs(item: objects.Declared) -> objects.Declared:
+    if not isinstance(item, objects.Policy):
+        return item
+    return replace(item, definition={key: value for key, value in item.definition.items() if is_plain(value)})
 
 
 def _is_readable(policy: Policy) -> bool:

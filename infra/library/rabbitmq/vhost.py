@@ -28,6 +28,7 @@ from .queue_defaults import check_short_form, expand_queues, retry_queue
 from .routing_check import parse_accepted
 from .shared_topology import SharedTopology
 from .topology import TopologyArgs
+from .unrouted import add_unrouted_queues, list_unrouted_queues, without_unrouted_queues
 from .watched_queues import select_watched_queues
 
 _TYPE = "eco2:rabbitmq:Vhost"
@@ -107,7 +108,7 @@ class Vhost(pulumi.ComponentResource):
         self.vhost = given.vhost
         self._broker = broker
         self._given = given
-        self._definitions = expand_queues(given, version)
+        self._definitions = add_unrouted_queues(expand_queues(given, version))
         self._retries = {queue.name: [retry_queue(queue.name)] for queue in given.queues if queue.retry_after}
         self._clients: set[str] = set()
         self._topology = self._declare_topology(vhost_spec if create_vhost and self.vhost != "/" else None, accept)
@@ -156,7 +157,7 @@ class Vhost(pulumi.ComponentResource):
             tags=file.vhost_spec.get("tags", ()),
             accept=accept,
             opts=opts,
-            **vars(file.definitions),
+            **vars(without_unrouted_queues(file.definitions)),
         )
         component._topology.expect_only(file.review.external, file.review.bound_elsewhere)
         return component
@@ -243,7 +244,8 @@ class Vhost(pulumi.ComponentResource):
 
     def _watch_queues(self, backlog: pulumi.Input[int]) -> None:
         broker = self._broker
-        if not broker.cluster.prometheus_namespace or not any(queue.defaults for queue in self._given.queues):
+        is_watched = any(queue.defaults for queue in self._given.queues) or list_unrouted_queues(self._definitions)
+        if not broker.cluster.prometheus_namespace or not is_watched:
             return
         watched = select_watched_queues(self._given, self._definitions)
         opts = self._child_options(self._topology)

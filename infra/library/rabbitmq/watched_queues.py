@@ -7,14 +7,16 @@ from ..monitoring.queues import Capacity, WatchedQueues
 from .dead_letters import dead_letter_queue
 from .definitions import Definitions, Queue
 from .queue_defaults import Limits, has_dead_letter_queue, is_work_queue, list_values, policy_name, retry_queue
+from .unrouted import list_unrouted_queues
 
 
 def select_watched_queues(given: Definitions, expanded: Definitions) -> WatchedQueues:
     retries = [retry_queue(queue.name) for queue in given.queues if queue.retry_after]
     streams = [queue.name for queue in given.queues if queue.defaults and not is_work_queue(queue)]
+    dead_letters = [dead_letter_queue(queue.name) for queue in given.queues if has_dead_letter_queue(queue)]
     watched = WatchedQueues(
         work=[queue.name for queue in given.queues if is_work_queue(queue)],
-        dead_letters=[dead_letter_queue(queue.name) for queue in given.queues if has_dead_letter_queue(queue)],
+        dead_letters=[*dead_letters, *list_unrouted_queues(expanded)],
         holding=[*retries, *streams],
         may_delay=True,
     )

@@ -46,6 +46,13 @@ def test_deleted_queue_fails(cluster: DeployedCluster) -> None:
     cluster.failure("The vhost / lacks the queue dlq.orders")
 
 
+def test_unrouted_messages_count_as_dead_letters(cluster: DeployedCluster) -> None:
+    declare(cluster, "Queue", "eco2.unrouted.events")
+    cluster.queues["eco2.unrouted.events"] = {"name": "eco2.unrouted.events", "messages": 2, "consumers": 0}
+    [line] = cluster.problems()
+    assert "has dead letters in eco2.unrouted.events (2)" in line
+
+
 def test_dead_letters_link_to_the_guide(cluster: DeployedCluster) -> None:
     cluster.queues["dlq.orders"]["messages"] = 2
     [line] = cluster.problems()

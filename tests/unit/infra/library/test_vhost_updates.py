@@ -14,7 +14,7 @@ from infra.library.rabbitmq.identity import EXISTING_EXCHANGES, Identity, identi
 from tests.common.infra.updates import Update, deploy, preview_change
 from tests.common.recording import Recording
 
-EVENTS = Exchange(name="events")
+EVENTS = Exchange(name="events", type="topic")
 EXISTING = replace(EVENTS, existing=True)
 JOBS = Queue(name="jobs", defaults=False)
 REFERENCE = {"rabbitmqClusterReference": {"name": "mq"}}
@@ -60,6 +60,13 @@ def test_update_deletes_only_unused_objects(program, deleted, warnings) -> None:
     update = Update(deployed_shop())
     update.run(program)
     assert (list_deleted(update), warnings) == (deleted, [])
+
+
+def test_unrouted_messages_move_with_their_exchange(warnings) -> None:
+    direct = replace(EVENTS, type="direct")
+    update = Update(deploy(lambda: declare("shop", direct)))
+    update.run(lambda: declare("mail", direct))
+    assert (update.deleted, warnings) == ([], [])
 
 
 def test_new_broker_never_takes_the_name_of_a_deployed_object() -> None:
