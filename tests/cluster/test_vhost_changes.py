@@ -35,6 +35,10 @@ MOVED = """
 jobs = Queue(name="jobs", bindings={"work": ["jobs"]})
 Vhost("jobs", broker=broker, vhost="legacy", create_vhost=False, exchanges=[Exchange(name="work")], queues=[jobs])
 """
+MISSPELT = """
+labels = Queue(name="labels", bindings={"parcels": ["snet"]})
+Vhost("parcels", broker=broker, vhost="shop", exchanges=[Exchange(name="parcels")], queues=[labels])
+"""
 UP = "pulumi up --yes --skip-preview"
 CTL = "kubectl -n mq exec mq-server-0 -c rabbitmq -- rabbitmqctl"
 LOGIN = ("by-hand", "an-unreal-password")
@@ -152,17 +156,18 @@ def test_queue_moves_from_the_file_into_python(project: Project, management: htt
 
 
 def test_unrouted_message_is_resent_once_it_has_a_binding(project: Project, management: httpx.Client) -> None:
-    broker = Broker(management, "legacy")
-    broker.publish("work", "late", "4")
-    assert "eco2.unrouted.work" in project.run("eco2 dead-letters list --reason unrouted")
-    retry = "eco2 dead-letters retry --reason unrouted --yes --vhost legacy"
-    assert "stays: 'work' routes its key to no queue" in project.run(f"! {retry}")
+    edit(project, MOVED, MOVED + MISSPELT)
+    project.run(UP)
+    broker = Broker(management, "shop")
+    broker.publish("parcels", "sent", "4")
+    assert "eco2.unrouted.parcels" in project.run("eco2 dead-letters list --reason unrouted")
+    retry = "eco2 dead-letters retry --vhost shop --reason unrouted --yes"
+    assert "stays: 'parcels' routes its key to no queue" in project.run(f"! {retry}")
 
-    management.put("/api/queues/legacy/late", json={"durable": True}).raise_for_status()
-    management.post("/api/bindings/legacy/e/work/q/late", json={"routing_key": "late"}).raise_for_status()
+    edit(project, '"snet"', '"sent"')
+    project.run(UP)
     assert "Sent again: 1." in project.run(retry)
-    assert (len(broker.messages("late")), broker.messages("eco2.unrouted.work")) == (1, [])
-    management.delete("/api/queues/legacy/late").raise_for_status()
+    assert (len(broker.messages("labels")), broker.messages("eco2.unrouted.parcels")) == (1, [])
 
 
 def test_dead_letter_is_replayed(project: Project, management: httpx.Client) -> None:

@@ -12,6 +12,7 @@ from eco2._routing import objects
 from eco2._routing.acceptance import identify
 from eco2._routing.findings import list_problems
 from eco2._routing.settings import CLASSIC, QUORUM
+from eco2._routing.unrouted import is_for_unrouted
 from eco2._routing.vhost import VhostModel
 from infra.library.engine.errors import SettingsError
 from tests.common.recording import record
@@ -88,7 +89,8 @@ def compare(seed: int) -> bool:
     problems = list_problems(model)
     mistakes = {identify(problem) for problem in problems if not problem.doubt}
     stack = record(lambda: declare(model, sorted(mistakes), seed))
-    assert len(stack.of_kind("Queue")) == len(model.queues), seed
+    names = [queue.spec["name"] for queue in stack.of_kind("Queue")]
+    assert sorted(name for name in names if not is_for_unrouted(name)) == sorted(model.queues), seed
     in_shared_vhost = [problem for problem in list_problems(replace(model, external=["*"])) if not problem.doubt]
     if in_shared_vhost:
         with suppress(SettingsError):
