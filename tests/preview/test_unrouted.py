@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 
 from tests.common.releases import LAST_RELEASE
-from tests.preview.offline_stack import UP, OfflineStack, offline_stack, read_messages
+from tests.preview.offline_stack import UP, OfflineStack, offline_stack
+from tests.preview.shared_objects import read_messages
 
 KEPT = "eco2.unrouted.orders"
 ORDERS = 'eco2.Exchange(name="orders")'
