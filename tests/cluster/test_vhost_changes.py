@@ -35,6 +35,10 @@ MOVED = """
 jobs = Queue(name="jobs", bindings={"work": ["jobs"]})
 Vhost("jobs", broker=broker, vhost="legacy", create_vhost=False, exchanges=[Exchange(name="work")], queues=[jobs])
 """
+MISSPELT = """
+labels = Queue(name="labels", bindings={"parcels": ["snet"]})
+Vhost("parcels", broker=broker, vhost="shop", exchanges=[Exchange(name="parcels")], queues=[labels])
+"""
 UP = "pulumi up --yes --skip-preview"
 CTL = "kubectl -n mq exec mq-server-0 -c rabbitmq -- rabbitmqctl"
 LOGIN = ("by-hand", "an-unreal-password")
@@ -149,6 +153,21 @@ def test_queue_moves_from_the_file_into_python(project: Project, management: htt
     project.run("pulumi up --yes")
     assert ("dlq.jobs", "dlq.jobs", "") in list_bindings(management)
     assert_nothing_is_lost(project, management)
+
+
+def test_unrouted_message_is_resent_once_it_has_a_binding(project: Project, management: httpx.Client) -> None:
+    edit(project, MOVED, MOVED + MISSPELT)
+    project.run(UP)
+    broker = Broker(management, "shop")
+    broker.publish("parcels", "sent", "4")
+    assert "eco2.unrouted.parcels" in project.run("eco2 dead-letters list --reason unrouted")
+    retry = "eco2 dead-letters retry --vhost shop --reason unrouted --yes"
+    assert "stays: 'parcels' routes its key to no queue" in project.run(f"! {retry}")
+
+    edit(project, '"snet"', '"sent"')
+    project.run(UP)
+    assert "Sent again: 1." in project.run(retry)
+    assert (len(broker.messages("labels")), broker.messages("eco2.unrouted.parcels")) == (1, [])
 
 
 def test_dead_letter_is_replayed(project: Project, management: httpx.Client) -> None:

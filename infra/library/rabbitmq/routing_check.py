@@ -22,6 +22,7 @@ from eco2._routing.ignored import find_literal_routes
 from eco2._routing.mistakes import describe_literal_route, describe_mistakes, list_mistakes
 from eco2._routing.placeholders import has_placeholder
 from eco2._routing.series import NEWEST, PERMIT_KEYS, TRANSIENT_QUEUES
+from eco2._routing.unrouted import list_conflicts, omit_unrouted
 from eco2._routing.versions import rabbitmq_image_version
 from eco2._routing.vhost import VhostModel
 
@@ -136,7 +137,9 @@ class RoutingCheck:
             declared = {repr(item) for items in members.values() for item in items} if others else set()
             unread = [describe_object(place, item) for place, item in others if repr(item) not in declared]
             vhost = await self._describe_broker(_build_model(members), members)
-            self._results[key] = _judge(allow_for(vhost, [*resources, *unread]), list(members))
+            for _, warning in list_conflicts(vhost):
+                warn_once(hide_secrets(warning, self._secrets))
+            self._results[key] = _judge(allow_for(omit_unrouted(vhost), [*resources, *unread]), list(members))
         return self._results[key]
 
     async def _describe_broker(self, vhost: VhostModel, members: Iterable[Contribution]) -> VhostModel:
