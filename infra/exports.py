@@ -20,7 +20,7 @@ from .library.monitoring.installation import Monitoring
 from .library.monitoring.receivers import AlertReceivers
 from .library.postgres.backups import Backups, Bucket, Restore
 from .library.postgres.component import PostgreSQL
-from .library.rabbitmq.clients import VhostClient
+from .library.rabbitmq.clients import VhostClient, VhostViewer
 from .library.rabbitmq.component import RabbitMQ
 from .library.rabbitmq.definitions import Binding, Exchange, Policy, Queue
 from .library.rabbitmq.vhost import Vhost
@@ -62,6 +62,7 @@ __all__ = [
     "SharedVolume",
     "Vhost",
     "VhostClient",
+    "VhostViewer",
     "Web",
     "Worker",
     "cluster_from_config",

@@ -157,7 +157,7 @@ PAGES = (
         file="vhost.md",
         title="Vhost",
         summary="The exchanges, queues and clients of any service",
-        names="Vhost VhostClient Queue Exchange Binding Policy",
+        names="Vhost VhostClient VhostViewer Queue Exchange Binding Policy",
         example="""\
 import pulumi
 from eco2 import Exchange, Queue, RabbitMQ, Vhost, cluster_from_config

@@ -30,7 +30,7 @@ LOWER_LEVEL = {
     "Redis": "stores.redis",
     "Prometheus": "monitoring.prometheus",
 }
-_RETURNED_BY_METHODS = ("Egress", "Publisher", "VhostClient")
+_RETURNED_BY_METHODS = ("Egress", "Publisher", "VhostClient", "VhostViewer")
 """Users do not call these classes, so their fields are listed as attributes."""
 _INTERNAL = "Internal:"
 """Begins the docstring of a method or attribute that only other modules of ``infra`` use. The reference omits it."""

@@ -51,6 +51,7 @@ COMPONENTS: dict[str, dict[str, Effects]] = {
         "policies": _LIMITS,
         **_always(REFUSED, "broker vhost"),
         **_always(IN_PLACE, "bindings create_vhost default_queue_type tags alert_backlog accept"),
+        **_always(IN_PLACE, "max_connections max_queues"),
     },
     "Queue": {
         "retry_after": {"removed": LOSES_DATA, "otherwise": IN_PLACE},

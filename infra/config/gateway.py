@@ -10,10 +10,11 @@ from ..application import ANY_HOST, Hosts, normalize_hosts, normalize_origins
 from ..library.engine.checks import one_of
 from ..library.engine.errors import SettingsError
 from ..library.kubernetes.flows import SERVICE_HOST
+from ..library.kubernetes.load_balancers import AWS_ANNOTATION, INTERNAL_ANNOTATIONS
 from ..library.settings.addresses import check_optional_cidrs
 from ..library.settings.keys import Key
 from .network import LOAD_BALANCER, client_ranges
-from .services import AWS_ANNOTATION, AWS_CONTROLLER, ApiSettings, Replicated
+from .services import AWS_CONTROLLER, ApiSettings, Replicated
 
 SECRET_PARTS = {"d", "k"}
 """The parameters that only private and symmetric keys have (RFC 7518, section 6)."""
@@ -21,11 +22,6 @@ SECRET_PARTS = {"d", "k"}
 _AWS_CLASSES = (AWS_CONTROLLER, "eks.amazonaws.com/nlb")
 _AWS_HOSTS = ("*.amazonaws.com", "*.amazonaws.com.cn")
 """A load balancer's hostname is unknown until it exists. Only AWS controls the addresses of these names."""
-INTERNAL_ANNOTATIONS = {
-    "networking.gke.io/load-balancer-type": "Internal",
-    "cloud.google.com/load-balancer-type": "Internal",
-    "service.beta.kubernetes.io/azure-load-balancer-internal": "true",
-}
 
 
 def has_internal_load_balancer(api: ApiSettings, *, on_aws: bool) -> bool:

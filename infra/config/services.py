@@ -10,6 +10,7 @@ import pulumi
 
 from ..library.engine.checks import at_least, one_of
 from ..library.engine.errors import SettingsError
+from ..library.kubernetes.load_balancers import AWS_ANNOTATION
 from ..library.settings.addresses import check_optional_cidrs, cidrs
 from ..library.settings.keys import Group, Key
 from .checks import check_api_key, check_password
@@ -53,7 +54,6 @@ class Autoscaled(Replicated):
         return None if self.scaling == FIXED else self.max_replicas
 
 
-AWS_ANNOTATION = "service.beta.kubernetes.io/aws-load-balancer-"
 AWS_CONTROLLER = "service.k8s.aws/nlb"
 _ANNOTATION_NAME = re.compile(r"([a-z0-9][a-z0-9.-]{0,252}/)?[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?")
 _HAVE_SETTINGS = {

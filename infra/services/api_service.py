@@ -8,8 +8,9 @@ from ipaddress import ip_network
 
 from ..application import ANSWER_SECONDS, BODY_SECONDS, IDLE_SECONDS
 from ..config.network import CLUSTER_IP, LOAD_BALANCER
-from ..config.services import AWS_ANNOTATION, AWS_CONTROLLER, ApiSettings
+from ..config.services import AWS_CONTROLLER, ApiSettings
 from ..library.kubernetes.flows import ANYWHERE
+from ..library.kubernetes.load_balancers import AWS_ANNOTATION, AWS_INTERNAL, prefix_for_aws
 from ..library.kubernetes.probes import Port
 from ..library.kubernetes.workload import Exposure
 from ..library.settings.addresses import cidrs
@@ -49,7 +50,7 @@ def build_service_exposure(
         port=port,
         target=target,
         type=api.service_type,
-        annotations={f"{AWS_ANNOTATION}{name}": value for name, value in aws_annotations.items()} | api.annotations,
+        annotations=prefix_for_aws(aws_annotations) | api.annotations,
         source_ranges=_source_ranges(api, on_aws=on_aws),
         load_balancer_class=api.load_balancer_class,
         # Otherwise healthy nodes forward connections to a dead node's pod until Kubernetes marks it unready.
@@ -76,8 +77,9 @@ def _connection_annotations() -> dict[str, str]:
 
 def _scheme_annotations(api: ApiSettings) -> dict[str, str]:
     """Sets a scheme only on request, because a change makes the AWS Load Balancer Controller replace the balancer."""
-    scheme = {"scheme": api.scheme} if api.scheme else {}
-    return scheme | ({"internal": "true"} if api.scheme == "internal" else {})
+    if api.scheme == "internal":
+        return AWS_INTERNAL
+    return {"scheme": api.scheme} if api.scheme else {}
 
 
 def _tls_annotations(api: ApiSettings, *, pods_end_tls: bool) -> dict[str, str]:

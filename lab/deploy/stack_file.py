@@ -28,7 +28,7 @@ PLAIN_VALUES = {
     "storageClass": "gp3",
     # Include the Service's address, because policies may be checked before it is translated (lab/netpol).
     "kubernetesApiCidrs": f"{NODES['dev'][0].address}/32,{API_SERVICE_ADDRESS}/32",
-    # The lab has no load balancer. The host reaches Services at their cluster IPs.
+    # The host reaches Services at their cluster IPs, so the API needs no load balancer.
     "apiServiceType": "ClusterIP",
     # Admit the host, so that it needs no port-forward. No pod has an address in this range.
     "clientCidrs": str(NODE_RANGE),

@@ -18,6 +18,7 @@ from eco2._base.console import say
 from eco2._base.processes import CommandError, run
 from lab.kubernetes.nodes import Node
 from lab.kubernetes.pki import Pki
+from lab.netpol.load_balancers import list_address_patches
 from lab.netpol.policies import ADDRESS, ClusterState
 from lab.netpol.rules import build_nft_ruleset
 from lab.netpol.watch import ApiError, Connect, Watcher, patch_object
@@ -58,6 +59,7 @@ class Enforcer:
                 continue
             try:
                 self._load_firewall_rules()
+                self._assign_addresses()
                 time.sleep(_LOAD_EVERY_SECONDS)
             except CommandError as error:
                 say(f"could not load the rules; keeping the previous ones and retrying: {error}")
@@ -76,6 +78,15 @@ class Enforcer:
         while f"{uid} {address}" not in self._known and time.monotonic() < deadline:
             time.sleep(_POLL_SECONDS)
         return f"{uid} {address}" in self._known
+
+    def _assign_addresses(self) -> None:
+        pods, *_, services = (list(watcher.objects.values()) for watcher in self._watchers)
+        for path, status in list_address_patches(self._node, pods, services):
+            try:
+                patch_object(self._connect, path, status)
+            except (ApiError, OSError, HTTPException) as error:
+                say(f"{path}: could not assign the load balancer's address; retrying: {error}")
+                self._changed.set()
 
     def _load_firewall_rules(self) -> None:
         cluster = ClusterState.from_api_objects(*(list(watcher.objects.values()) for watcher in self._watchers))

@@ -38,7 +38,8 @@ INTERNAL = {
     "service.beta.kubernetes.io/azure-load-balancer-internal": "true",
 }
 """The annotations that request an internal load balancer outside AWS."""
-TLS_PORT = re.compile(r"(https|tls)(-.*)?")
+AMQPS_PORT = 5671
+TLS_PORT = re.compile(r"(https|amqps|tls)(-.*)?")
 """Matches the name or application protocol of a port on which the pods terminate TLS."""
 
 
@@ -185,10 +186,13 @@ def limit_open_rules(policy: Resource, **named: list[str]) -> Violations:
     services=Setting([], "Services and custom resources that may have a LoadBalancer or NodePort, as namespace/name"),
 )
 def forbid_public_services(service: Resource, services: list[str]) -> Violations:
-    """Only listed Services are exposed outside the cluster, including those that an operator creates."""
+    """Only listed Services are exposed outside the cluster, including those that an operator creates.
+
+    An internal load balancer needs no entry if it serves only AMQP over TLS, and only to specific address ranges.
+    """
     if not service.is_property_known("metadata.namespace"):
         services = [pattern.rpartition("/")[2] for pattern in services]
-    is_listed = is_named(service.full_name, services)
+    is_listed = is_named(service.full_name, services) or is_private_amqp_load_balancer(service)
     for spec in [service.get_part("spec")] if service.kind == "Service" else list_parts(service, SERVICES):
         if not is_listed:
             yield from spec.must_be("type", "ClusterIP", "ExternalName", None)
@@ -281,6 +285,16 @@ def is_internal_load_balancer(stack: Stack, service: Resource) -> bool:
     if any(resource.type.startswith("aws:eks/") for resource in stack.resources):
         return is_marked and scheme != "internet-facing"
     return any(annotations.get(name) == value for name, value in INTERNAL.items())
+
+
+def is_private_amqp_load_balancer(service: Resource) -> bool:
+    """Returns whether it is what an outside client of a ``Vhost`` gets. The cloud is unknown, so each must agree."""
+    if service.kind != "Service" or service.get("spec.type") != "LoadBalancer":
+        return False
+    annotations = as_mapping(service.get("metadata.annotations"))
+    internal = INTERNAL | {f"{AWS}scheme": "internal", f"{AWS}internal": "true"}
+    ports = {port.get("targetPort", port.get("port")) for port in service.list_items("spec.ports")}
+    return ports == {AMQPS_PORT} and internal.items() <= annotations.items() and not is_public_load_balancer(service)
 
 
 def is_reachable_from_internet(stack: Stack, service: Resource, pods: Pods, port: int) -> bool:

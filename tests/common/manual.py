@@ -88,6 +88,7 @@ EXEMPT = {
     r"kubectl -n (billing|mq) |eco2 logs --stack dev invoicer$|pulumi stack output diagram$": (
         "test_example_queues.py or test_vhost_changes.py runs it"
     ),
+    r"pulumi stack output \w+ --show-secrets$": "only a program with that output has it; test_sharing.py runs it",
     r"pulumi stack select (STACK|prod)$": "test_selected_stack.py runs it for prod",
     r"eco2 setup --stack dev --app-image IMAGE$": "it is interactive, and needs the image of the reader's own app",
     r"kubectl -n monitoring logs alertmanager-": "only a stack with a receiver has it; test_alerting.py runs it",

@@ -141,6 +141,8 @@ def vhost_cases() -> Iterator[Case]:
         yield row("policies", partial(policies_for_orders, limits), change, queues=plain_orders)
     yield from any_change("Vhost", create_vhost=False, default_queue_type="quorum", tags=["eu"], alert_backlog=5)
     yield row("accept", ["no-route:orders"])
+    for limit in ("max_connections", "max_queues"):
+        yield row(limit, 10, operator="1.20.1")
 
 
 def queue_and_exchange_cases() -> Iterator[Case]:
@@ -283,8 +285,9 @@ def app(name: str = "shop", broker: str = "mq", cluster: eco2.Cluster = CLUSTER,
     eco2.CeleryApp(name, broker=existing, **{"image": "registry.example/shop:1", "app": "shop:app", **arguments})
 
 
-def vhost(name: str = "shop", broker: str = "mq", **arguments: Any) -> None:
-    existing = eco2.RabbitMQ.existing(broker, namespace=BROKER_NAMESPACE.get(), cluster=CLUSTER)
+def vhost(name: str = "shop", broker: str = "mq", operator: str = "", **arguments: Any) -> None:
+    cluster = replace(CLUSTER, operators=replace(CLUSTER.operators, topology_version=operator))
+    existing = eco2.RabbitMQ.existing(broker, namespace=BROKER_NAMESPACE.get(), cluster=cluster)
     eco2.Vhost(name, broker=existing, **{"queues": [eco2.Queue(name="orders")], **arguments})
 
 

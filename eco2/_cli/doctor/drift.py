@@ -79,6 +79,9 @@ def find_differences(applied: Sequence[Object], known: Sequence[Object], export:
     users = {namespaced_name(obj): obj.get("status", {}).get("username") for obj in known if obj["kind"] == "User"}
     declared, expected = (_index_objects(objects, users) for objects in (applied, known))
     actual = {_identify(section, entry): entry for section in _SECTIONS for entry in export.get(section, ())}
+    for parameter in export.get("parameters", ()):
+        if parameter["component"] == "vhost-limits" and (key := _Key("vhosts", "", parameter["vhost"])) in actual:
+            actual[key] = {**actual[key], **parameter["value"]}
     if _is_empty(declared, expected, actual):
         return [Difference(_Problem.EMPTY, "", "")]
     vhosts = {key.vhost for key in declared if key.vhost}
@@ -147,7 +150,8 @@ def _to_entry(obj: Object, users: Mapping[str, str | None]) -> tuple[str, Object
     arguments = {"arguments": spec.get("arguments") or {}}
     match obj["kind"]:
         case "Vhost":
-            return "vhosts", {"name": spec["name"]}
+            limits = {f"max-{kind}": limit for kind, limit in spec.get("limits", {}).items()}
+            return "vhosts", {"name": spec["name"], **limits}
         case "User":
             user = users[namespaced_name(obj)]
             return ("users", {"name": user}) if user else None

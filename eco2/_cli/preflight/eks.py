@@ -16,7 +16,8 @@ from eco2._cli.preflight.platforms import find_daemon_set, is_auto_mode, is_eks
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, Object
 from infra.config.aws import ZONES
-from infra.config.services import AWS_ANNOTATION, AWS_CONTROLLER
+from infra.config.services import AWS_CONTROLLER
+from infra.library.kubernetes.load_balancers import AWS_ANNOTATION
 
 _NAME = "awsClusterName"
 _REGION = "aws:region"

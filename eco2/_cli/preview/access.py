@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator
 
 from eco2._cli.preview import grants
 from eco2._cli.preview.differences import Difference, get_value_at_path, list_added_values, list_leaves
+from eco2._cli.preview.logins import describe_logins
 from eco2._cli.preview.names import Names
 from eco2._cli.preview.report import Report
 from eco2._engine.events import Step
@@ -41,7 +42,7 @@ _OWN_ANNOTATIONS = ("eco2.dev/", "pulumi.com/", "prometheus.io/", "kubernetes.io
 def find_added_access(report: Report, step: Step, stack: Iterable[Step]) -> list[str]:
     """Returns one line for each path or permission that exists only after the step."""
     old, new = _list_grants(step)
-    lines = sorted(map(str, _omit_covered(new, old)))
+    lines = [*describe_logins(step, stack), *sorted(map(str, _omit_covered(new, old)))]
     if step.kind == grants.NETWORK_POLICY and step.old:
         lines += _find_lost_isolation(step, stack)
     if step.operation in ("create", "replace"):

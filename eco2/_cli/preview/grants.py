@@ -49,7 +49,7 @@ def list_grants(kind: str, inputs: Json) -> set[Grant]:
 def list_policy_grants(document: object) -> set[Grant] | None:
     """Returns what an IAM policy allows, or None if the text is not a policy that only allows."""
     try:
-        statements = _list_at(json.loads(document) if isinstance(document, str) else document, "Statement")
+        statements = list_at(json.loads(document) if isinstance(document, str) else document, "Statement")
     except ValueError:
         return None
     is_simple = (
@@ -62,28 +62,28 @@ def list_policy_grants(document: object) -> set[Grant] | None:
         Grant(
             "allows {} on {}{}{}",
             (
-                _to_text(action),
-                _to_text(resource),
+                to_text(action),
+                to_text(resource),
                 f" to {format_value(item.get('Principal'))}" * ("Principal" in item),
                 f" if {format_value(item.get('Condition'))}" * ("Condition" in item),
             ),
         )
         for item in statements
-        for action, resource in product(_list_at(item, "Action"), _list_at(item, "Resource") or ["this resource"])
+        for action, resource in product(list_at(item, "Action"), list_at(item, "Resource") or ["this resource"])
     }
 
 
 def get_policy_directions(policy: Json) -> set[str]:
     implied = ["ingress", *(["egress"] if get_value_at_path(policy, "spec.egress") else [])] if policy else []
-    return {_to_text(name).lower() for name in _list_at(policy, "spec.policyTypes") or implied}
+    return {to_text(name).lower() for name in list_at(policy, "spec.policyTypes") or implied}
 
 
 def _list_network_paths(policy: Json) -> Iterator[Grant]:
     pods = format_pods(get_value_at_path(policy, "spec.podSelector"))
     for direction, side in (("ingress", "from"), ("egress", "to")):
-        for rule in _list_at(policy, f"spec.{direction}"):
-            peers = [_format_peer(peer) for peer in _list_at(rule, side)] or ["anywhere"]
-            ports = [_format_port(port) for port in _list_at(rule, "ports")] or ["all ports"]
+        for rule in list_at(policy, f"spec.{direction}"):
+            peers = [_format_peer(peer) for peer in list_at(rule, side)] or ["anywhere"]
+            ports = [_format_port(port) for port in list_at(rule, "ports")] or ["all ports"]
             for peer, port in product(peers, ports):
                 source, target = (peer, pods) if direction == "ingress" else (pods, peer)
                 yield Grant(f"allows {direction} from {{}} to {{}} on {{}}", (source, target, port))
@@ -91,8 +91,8 @@ def _list_network_paths(policy: Json) -> Iterator[Grant]:
 
 def _format_peer(peer: Any) -> str:
     if cidr := get_value_at_path(peer, "ipBlock.cidr"):
-        excluded = ", ".join(map(_to_text, _list_at(peer, "ipBlock.except")))
-        return _to_text(cidr) + (f" (except {excluded})" if excluded else "")
+        excluded = ", ".join(map(to_text, list_at(peer, "ipBlock.except")))
+        return to_text(cidr) + (f" (except {excluded})" if excluded else "")
     pods = format_pods(get_value_at_path(peer, "podSelector"))
     namespaces = get_value_at_path(peer, "namespaceSelector")
     if namespaces is None:
@@ -107,49 +107,49 @@ def format_pods(selector: Any) -> str:
 def _format_selector(selector: Any) -> str:
     labels = get_value_at_path(selector, "matchLabels") or {}
     terms = (
-        [f"{key}={_to_text(value)}" for key, value in labels.items()]
+        [f"{key}={to_text(value)}" for key, value in labels.items()]
         if isinstance(labels, Mapping)
-        else [_to_text(labels)]
+        else [to_text(labels)]
     )
-    return ",".join([*terms, *map(_to_text, _list_at(selector, "matchExpressions"))]).replace("app.kubernetes.io/", "")
+    return ",".join([*terms, *map(to_text, list_at(selector, "matchExpressions"))]).replace("app.kubernetes.io/", "")
 
 
 def _format_port(port: Any) -> str:
-    numbers = "-".join(_to_text(number) for key in ("port", "endPort") if (number := get_value_at_path(port, key)))
-    return f"{_to_text(get_value_at_path(port, 'protocol') or 'TCP')} {numbers or '(all ports)'}"
+    numbers = "-".join(to_text(number) for key in ("port", "endPort") if (number := get_value_at_path(port, key)))
+    return f"{to_text(get_value_at_path(port, 'protocol') or 'TCP')} {numbers or '(all ports)'}"
 
 
 def _list_exposed_ports(service: Json) -> Iterator[Grant]:
-    if (kind := get_value_at_path(service, "spec.type")) in ("LoadBalancer", "NodePort") or _list_at(
+    if (kind := get_value_at_path(service, "spec.type")) in ("LoadBalancer", "NodePort") or list_at(
         service, "spec.externalIPs"
     ):
-        sources = _list_at(service, "spec.loadBalancerSourceRanges") or ["any address"]
-        for port, source in product(_list_at(service, "spec.ports"), sources):
-            parts = _format_port(port), _to_text(kind or "ClusterIP"), _to_text(source)
+        sources = list_at(service, "spec.loadBalancerSourceRanges") or ["any address"]
+        for port, source in product(list_at(service, "spec.ports"), sources):
+            parts = _format_port(port), to_text(kind or "ClusterIP"), to_text(source)
             yield Grant("exposes {} outside the cluster ({}) to {}", parts)
 
 
 def _list_role_permissions(role: Json) -> Iterator[Grant]:
-    for rule in _list_at(role, "rules"):
-        names = [f" {format_value(name)}" for name in _list_at(rule, "resourceNames")] or [""]
-        targets = [*_list_at(rule, "resources"), *_list_at(rule, "nonResourceURLs")]
-        groups = [f".{_to_text(group)}" if group else "" for group in _list_at(rule, "apiGroups") or [""]]
-        for verb, target, group, name in product(_list_at(rule, "verbs"), targets, groups, names):
+    for rule in list_at(role, "rules"):
+        names = [f" {format_value(name)}" for name in list_at(rule, "resourceNames")] or [""]
+        targets = [*list_at(rule, "resources"), *list_at(rule, "nonResourceURLs")]
+        groups = [f".{to_text(group)}" if group else "" for group in list_at(rule, "apiGroups") or [""]]
+        for verb, target, group, name in product(list_at(rule, "verbs"), targets, groups, names):
             yield Grant(
                 "allows {} on {}{}{}" if group else "allows {0} on {1}{3}",
-                (_to_text(verb), _to_text(target), group, name),
+                (to_text(verb), to_text(target), group, name),
             )
 
 
 def _list_bound_subjects(binding: Json) -> Iterator[Grant]:
-    role = " ".join(_to_text(get_value_at_path(binding, f"roleRef.{key}")) for key in ("kind", "name"))
-    return (Grant("grants {} to {}", (role, format_value(subject))) for subject in _list_at(binding, "subjects"))
+    role = " ".join(to_text(get_value_at_path(binding, f"roleRef.{key}")) for key in ("kind", "name"))
+    return (Grant("grants {} to {}", (role, format_value(subject))) for subject in list_at(binding, "subjects"))
 
 
 def _list_broker_permissions(permission: Json) -> Iterator[Grant]:
     """Splits a pattern such as ``^(a|b)$`` into its alternatives."""
     user = get_value_at_path(permission, "spec.user") or get_value_at_path(permission, "spec.userReference.name")
-    subject = _to_text(user), _to_text(get_value_at_path(permission, "spec.vhost"))
+    subject = to_text(user), to_text(get_value_at_path(permission, "spec.vhost"))
     for verb in ("configure", "write", "read"):
         pattern = get_value_at_path(permission, f"spec.permissions.{verb}") or "^$"
         text = pattern if isinstance(pattern, str) else format_value(pattern)
@@ -161,19 +161,19 @@ def _list_broker_permissions(permission: Json) -> Iterator[Grant]:
 
 
 def _list_served_folders(deployment: Json) -> Iterator[Grant]:
-    for container in _list_at(deployment, "spec.template.spec.containers"):
-        for variable in _list_at(container, "env"):
+    for container in list_at(deployment, "spec.template.spec.containers"):
+        for variable in list_at(container, "env"):
             for prefix, folder in _STATIC_LOCATION.findall(str(get_value_at_path(variable, "value"))):
                 yield Grant("serves the folder {} at {}, without the app's authentication", (folder, prefix))
 
 
-def _list_at(value: Any, path: str) -> list[Any]:
+def list_at(value: Any, path: str) -> list[Any]:
     """Returns a list. A secret or unknown list counts as one item."""
     found = get_value_at_path(value, path) or []
     return found if isinstance(found, list) else [found]
 
 
-def _to_text(value: Any) -> str:
+def to_text(value: Any) -> str:
     return format_value(value).strip('"')
 
 

@@ -1,6 +1,7 @@
 """What the components of one running Pulumi program know about each other."""
 
 import asyncio
+import time
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from typing import Any
@@ -44,6 +45,8 @@ class Program:
     """What the setting ``eco2:unprotect`` has selected."""
     routing_check: object = None
     """The routes that the program has declared."""
+    load_balancers: dict[object, object] = field(default_factory=dict)
+    """The load balancers of brokers, by their provider, namespace and broker."""
 
 
 _current: ContextVar[Program] = ContextVar("program")
@@ -82,3 +85,9 @@ class ProgramProgress:
     @property
     def is_unfinished(self) -> bool:
         return self.is_blocked or not getattr(pulumi.runtime.get_root_resource(), "_outputs_registered", True)
+
+    async def wait_for_end(self, seconds: float) -> None:
+        """Gives up on an asynchronous program after ``seconds``, because it may be waiting for the caller."""
+        deadline = time.monotonic() + seconds
+        while self.is_blocked or (self.is_unfinished and time.monotonic() < deadline):
+            await asyncio.sleep(0.01)

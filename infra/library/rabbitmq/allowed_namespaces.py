@@ -4,7 +4,6 @@ Whoever may create a ``User`` in such a namespace can create an administrator.
 """
 
 import asyncio
-import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -74,9 +73,8 @@ class ClientNamespaces:
 
     async def _resolve(self, program: ProgramProgress | None) -> Any:
         """The result has no dependencies, because the replacement of a client's namespace must not reach the broker."""
-        deadline = time.monotonic() + USUAL_SECONDS
-        while program and (program.is_blocked or (program.is_unfinished and time.monotonic() < deadline)):
-            await asyncio.sleep(0.01)
+        if program:
+            await program.wait_for_end(USUAL_SECONDS)
         self._is_final = True
         await self._broker.urn.future()
         home = await pulumi.Output.from_input(self._namespace).future()

@@ -20,7 +20,8 @@ from ..kubernetes.names import list_some
 from . import checks
 from .definitions import Binding, Definitions, Exchange, Policy, Queue
 
-_UNREAD_METADATA = ("description", "limits", "protected_from_deletion")
+_UNREAD_METADATA = ("description", "protected_from_deletion")
+_LIMITS = "vhost-limits"
 _Declared = TypeVar("_Declared", bound=objects.Declared)
 _Named = TypeVar("_Named", Exchange, Queue, Policy)
 
@@ -30,6 +31,8 @@ class ImportedFile:
     definitions: Definitions
     vhost_spec: dict[str, Any]
     """The vhost's metadata, as fields of the operator's Vhost object."""
+    limits: dict[str, int]
+    """The vhost's highest numbers of ``connections`` and ``queues``."""
     omissions: list[str]
     """Descriptions of what the file has, and the definitions do not."""
     vhost_hint: str
@@ -83,6 +86,7 @@ class _Converter:
         return ImportedFile(
             definitions=definitions,
             vhost_spec=self._build_vhost_spec(),
+            limits=self._read_limits(),
             omissions=self._describe_omissions(),
             vhost_hint=self._suggest_vhost(),
             review=review_file(contents),
@@ -107,6 +111,16 @@ class _Converter:
             spec["tags"] = list(map(str, tags)) if isinstance(tags, list) else str(tags).split(",")
         return spec
 
+    def _read_limits(self) -> dict[str, int]:
+        """An export repeats the runtime parameter in the vhost's entry. A negative value means no limit."""
+        parameters = (entry.fields for entry in self._contents.list_entries("parameters"))
+        values = [fields.get("value") for fields in parameters if fields.get("component") == _LIMITS]
+        stated = values[-1] if values else self._contents.metadata.get("limits")
+        if not isinstance(stated, dict):
+            return {}
+        limits = {name: stated.get(f"max-{name}") for name in ("connections", "queues")}
+        return {name: limit for name, limit in limits.items() if type(limit) is int and limit >= 0}
+
     def _describe_omissions(self) -> list[str]:
         contents = self._contents
         omitted = dict(self._omitted)
@@ -128,7 +142,8 @@ class _Converter:
                 continue
             for fields in entries:
                 component = fields.get("component") if isinstance(fields, dict) else None
-                yield f"{component} {section}" if isinstance(component, str) else section
+                if component != _LIMITS:
+                    yield f"{component} {section}" if isinstance(component, str) else section
 
     def _convert_exchange(self, exchange: objects.Exchange) -> Exchange:
         name = exchange.name

@@ -17,6 +17,7 @@ from eco2._routing.placeholders import has_placeholder
 
 from ..engine.errors import SettingsError, log_refusal
 from ..engine.inputs import derive, is_plain
+from ..engine.program import ProgramProgress, has_engine
 from ..kubernetes.labels import input_labels
 from ..kubernetes.names import to_label_value, unique_name
 from ..kubernetes.providers import provider_of
@@ -72,6 +73,7 @@ class SharedTopology(Topology):
         if self._vhost_spec is None:
             return []
         self._compare_vhost_settings(self._vhost_spec)
+        limits = pulumi.Output.from_input(self._find_shared_limits(ProgramProgress()))
         broker = self.args.cluster
         vhost = RabbitmqObject(
             f"{self.pulumi_resource_name}-vhost",
@@ -80,7 +82,7 @@ class SharedTopology(Topology):
             namespace=self.args.namespace,
             labels=input_labels(derive(to_label_value, name), "vhost"),
             annotations=build_shared_annotations(),
-            spec={"name": name, **self._vhost_spec, "rabbitmqClusterReference": broker},
+            spec={"name": name, **self._vhost_spec, "limits": limits, "rabbitmqClusterReference": broker},
             opts=retain_on_delete(pulumi.ResourceOptions(parent=self)),
         )
         return [vhost]
@@ -89,11 +91,22 @@ class SharedTopology(Topology):
         """Each component has an object for the vhost, and the operator applies whichever it has read last."""
         for key, declared in spec.items():
             value = sorted(declared) if key == "tags" else declared
-            setting: tuple[Any, ...] = (provider_of(self), *self._location, key)
-            first, first_value = self._registry.vhost_settings.setdefault(setting, (self.pulumi_resource_name, value))
+            first, first_value = self._claim_vhost_setting(key, value)
             subject = f"{first} and {self.pulumi_resource_name} declare their vhost"
             remedy = "To use another component's vhost, pass create_vhost=False."
             _require_same_settings(subject, {key: first_value}, {key: value}, remedy)
+
+    def _claim_vhost_setting(self, key: str, value: Any) -> tuple[str, Any]:
+        """Returns the first component that has declared this setting of the vhost, and its value."""
+        setting: tuple[Any, ...] = (provider_of(self), *self._location, key)
+        return self._registry.vhost_settings.setdefault(setting, (self.pulumi_resource_name, value))
+
+    async def _find_shared_limits(self, program: ProgramProgress) -> Any:
+        """Every object of a vhost needs its limits, because the operator removes those that an object lacks."""
+        if has_engine():
+            await program.wait_for_end(0)
+        _, limits = self._claim_vhost_setting("limits", None)
+        return limits
 
     def create_object(self, plan: ObjectPlan) -> RabbitmqObject:
         name = name_on_broker(plan.kind, plan.spec)

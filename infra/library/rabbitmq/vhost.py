@@ -9,25 +9,25 @@ import pulumi
 from eco2._routing.mistakes import describe_mistakes
 from eco2._routing.versions import Version, rabbitmq_image_version
 
-from ..engine.checks import check_integer, check_labels, check_name, check_strings, check_type, one_of
+from ..engine.checks import check_integer, check_name, check_type
 from ..engine.errors import SettingsError, warn_once
-from ..engine.inputs import accepts_inputs, derive, validated
+from ..engine.inputs import InputList, accepts_inputs, derive, validated
 from ..engine.renames import choose_object_name
 from ..kubernetes.changes import with_fixed_location
-from ..kubernetes.flows import Pods
 from ..kubernetes.providers import on_cluster_of
 from ..monitoring.per_component import ComponentMonitoring
 from ..monitoring.queues import WatchedQueues
-from .clients import ClientPlan, VhostClient
+from .clients import ClientPlan, VhostClient, VhostViewer, locate_client
 from .component import ExistingRabbitMQ, RabbitMQ
-from .definitions import Binding, Definitions, Exchange, Policy, Queue
+from .definitions import Binding, Definitions, Exchange, Policy, Queue, Rights
 from .definitions_file import ImportedFile, read_definitions
-from .model import QUEUE_TARGETS, draw_topology
+from .model import draw_topology
 from .permissions import ClientAccess
 from .queue_defaults import check_short_form, expand_queues, retry_queue
 from .routing_check import parse_accepted
 from .shared_topology import SharedTopology
 from .topology import TopologyArgs
+from .vhost_settings import build_vhost_spec, check_limits, find_obstacle_to_limits
 from .watched_queues import select_watched_queues
 
 _TYPE = "eco2:rabbitmq:Vhost"
@@ -66,6 +66,8 @@ class Vhost(pulumi.ComponentResource):
         create_vhost: bool = True,
         default_queue_type: str = "",
         tags: Sequence[str] = (),
+        max_connections: int | None = None,
+        max_queues: int | None = None,
         alert_backlog: pulumi.Input[int] = 1000,
         accept: Sequence[str] = (),
         opts: pulumi.ResourceOptions | None = None,
@@ -85,6 +87,9 @@ class Vhost(pulumi.ComponentResource):
             default_queue_type: The type of a durable queue that a client declares without ``x-queue-type``. It applies
                 only if the component creates the vhost.
             tags: The vhost's tags in the management UI. They apply only if the component creates the vhost.
+            max_connections: The broker refuses further connections to the vhost. A limit needs topology operator 1.17,
+                and a vhost that the component creates.
+            max_queues: The broker refuses further queues in the vhost. Temporary and dead-letter queues count too.
             alert_backlog: An alert fires when more than this many messages wait in a queue, including delayed ones.
             accept: The routing mistakes to keep, named as in the error that refuses them or as ``eco2 check`` prints
                 them, such as ``no-route:invoices``. They apply to the whole vhost, and to the policy pack too.
@@ -101,16 +106,20 @@ class Vhost(pulumi.ComponentResource):
         )
         version = _find_version(broker)
         given, alert_backlog, _ = validated(_check_arguments, given, alert_backlog, version)
-        vhost_spec = _build_vhost_spec(default_queue_type, tags)
+        self._definitions = expand_queues(given, version)
+        creates_vhost = create_vhost and given.vhost != "/"
+        stated = {"connections": max_connections, "queues": max_queues}
+        limits = {kind: limit for kind, limit in stated.items() if limit is not None}
+        check_limits(limits, broker, creates_vhost=creates_vhost, queues=len(self._definitions.queues))
+        vhost_spec = build_vhost_spec(default_queue_type, tags, limits)
         opts = on_cluster_of([] if broker.is_on_any_cluster else [broker], name, opts)
         super().__init__(_TYPE, name, *with_fixed_location(opts, vhost=given.vhost, broker=broker.host))
         self.vhost = given.vhost
         self._broker = broker
         self._given = given
-        self._definitions = expand_queues(given, version)
         self._retries = {queue.name: [retry_queue(queue.name)] for queue in given.queues if queue.retry_after}
-        self._clients: set[str] = set()
-        self._topology = self._declare_topology(vhost_spec if create_vhost and self.vhost != "/" else None, accept)
+        self._users: dict[str, str] = {}
+        self._topology = self._declare_topology(vhost_spec if creates_vhost else None, accept)
         self._watch_queues(alert_backlog)
         self.register_outputs({"vhost": self.vhost})
 
@@ -140,20 +149,28 @@ class Vhost(pulumi.ComponentResource):
                 policies, which RabbitMQ 4 refuses.
             vhost: The vhost to read from the file, and to use on the broker. It defaults to ``/``, unless the
                 file's topology belongs to another vhost.
-            create_vhost: Creates the vhost with the file's tags and default queue type, unless it is ``/``. Pass
-                ``False`` to adopt a running vhost, because the operator would clear its description.
+            create_vhost: Creates the vhost with the file's tags, limits and default queue type, unless it is ``/``.
+                Pass ``False`` to adopt a running vhost, because the operator would clear its description. Its limits
+                then stay as they are, as they do with a topology operator before 1.17.
             accept: The routing mistakes to keep, as in ``Vhost``.
         """
         file = read_definitions(Path(path), vhost or "/", supports_mirroring=isinstance(broker, ExistingRabbitMQ))
         if file.vhost_hint and not vhost:
             raise SettingsError(f"{path}: {file.vhost_hint} To use the default vhost anyway, pass vhost='/'.")
         _report_file(name, path, file, accept)
+        limits = file.limits
+        obstacle = find_obstacle_to_limits(broker, creates_vhost=create_vhost and file.definitions.vhost != "/")
+        if limits and obstacle:
+            warn_once(f"{name} leaves out the vhost's limits in {path}, because {obstacle}.")
+            limits = {}
         component = Vhost(
             name,
             broker=broker,
             create_vhost=create_vhost,
             default_queue_type=file.vhost_spec.get("defaultQueueType", ""),
             tags=file.vhost_spec.get("tags", ()),
+            max_connections=limits.get("connections"),
+            max_queues=limits.get("queues"),
             accept=accept,
             opts=opts,
             **vars(file.definitions),
@@ -166,8 +183,9 @@ class Vhost(pulumi.ComponentResource):
         self,
         name: str,
         *,
-        namespace: pulumi.Input[str],
-        pods: Mapping[str, pulumi.Input[str]],
+        namespace: pulumi.Input[str] = "",
+        pods: Mapping[str, pulumi.Input[str]] | None = None,
+        addresses: InputList[str] | None = None,
         consumes: Sequence[str] = (),
         publishes: Sequence[str] = (),
         declares: Sequence[str] = (),
@@ -177,7 +195,7 @@ class Vhost(pulumi.ComponentResource):
         egress_policy: bool = False,
         opts: pulumi.ResourceOptions | None = None,
     ) -> VhostClient:
-        """Lets your pods consume and publish.
+        """Lets your pods, or a service outside the cluster, consume and publish.
 
         Creates a RabbitMQ user with only these permissions, puts its Secret into the pods' namespace, and allows the
         pods to reach the broker's AMQP port. By default, the user cannot declare or delete anything. See
@@ -187,6 +205,9 @@ class Vhost(pulumi.ComponentResource):
             name: The client's name, up to 31 characters.
             namespace: The existing namespace of the pods.
             pods: The labels of the pods. An empty dict selects all pods of the namespace.
+            addresses: The IPv4 ranges of a client outside the cluster, in place of ``namespace`` and ``pods``. The
+                broker needs TLS. It gets one internal load balancer for AMQP, which admits the ranges of all such
+                clients.
             consumes: The queues that the client may consume and purge. It may also publish their retries.
             publishes: The exchanges that the client may publish to. ``to.QUEUE`` leads to one queue, and
                 ``amq.default`` to all queues of the vhost.
@@ -201,11 +222,8 @@ class Vhost(pulumi.ComponentResource):
             egress_policy: Set this if NetworkPolicies restrict the pods' egress. It adds one that allows the broker and
                 DNS. Otherwise leave it off, because the pods' first egress policy blocks their other connections.
         """
-        check_name("A client's name", name, _LONGEST_NAME)
-        if name in self._clients:
-            raise SettingsError(f"The Vhost {self.name} has a client {name!r} already.")
-        self._clients.add(name)
-        namespace, pods = validated(_check_pods, namespace, pods)
+        user = self._reserve_user("client", name)
+        peer = locate_client(name, namespace, pods, addresses, has_egress_policy=egress_policy)
         access = ClientAccess(
             consumes=consumes,
             publishes=publishes,
@@ -215,20 +233,37 @@ class Vhost(pulumi.ComponentResource):
             replies=replies,
         )
         access.check(name, self._definitions)
-        plan = ClientPlan(
-            broker=self._broker,
-            vhost=self.vhost,
-            rights=access.build_rights(f"{self.name}.{name}", self._broker.namespace, self._given),
-            pods=Pods(namespace, name, tuple(pods.items())),
-            has_egress_policy=egress_policy,
-            opts=pulumi.ResourceOptions.merge(self._child_options(self._broker, self._topology), opts),
-        )
-        return plan.declare()
+        plan = self._plan_user(access.build_rights(user, self._broker.namespace, self._given), opts)
+        return plan.declare_client(peer, has_egress_policy=egress_policy)
+
+    @accepts_inputs
+    def viewer(self, name: str, *, opts: pulumi.ResourceOptions | None = None) -> VhostViewer:
+        """Lets a person see this vhost's queues, rates and consumers in the management UI.
+
+        The user cannot read, publish, purge or delete anything, and sees no other vhost.
+
+        Args:
+            name: The viewer's name, up to 31 characters.
+        """
+        rights = Rights(name=self._reserve_user("viewer", name), namespace=self._broker.namespace)
+        return self._plan_user(rights, opts).declare_viewer()
 
     @property
     def diagram(self) -> pulumi.Input[str]:
         """The topology as Mermaid text. It is an Output if the topology contains one."""
         return derive(draw_topology, self._definitions, self._retries)
+
+    def _reserve_user(self, role: str, name: str) -> str:
+        """Returns the name of the user's objects."""
+        check_name(f"A {role}'s name", name, _LONGEST_NAME)
+        if name in self._users:
+            raise SettingsError(f"The Vhost {self.name} has a {self._users[name]} {name!r} already.")
+        self._users[name] = role
+        return f"{self.name}.{name}"
+
+    def _plan_user(self, rights: Rights, opts: pulumi.ResourceOptions | None) -> ClientPlan:
+        opts = pulumi.ResourceOptions.merge(self._child_options(self._broker, self._topology), opts)
+        return ClientPlan(broker=self._broker, vhost=self.vhost, rights=rights, opts=opts)
 
     def _declare_topology(self, vhost_spec: Mapping[str, Any] | None, accept: Sequence[str]) -> SharedTopology:
         broker = self._broker
@@ -265,14 +300,6 @@ def _find_version(broker: RabbitMQ) -> Version | None:
     return rabbitmq_image_version(image)
 
 
-def _build_vhost_spec(default_queue_type: str, tags: Sequence[str]) -> dict[str, Any]:
-    if default_queue_type:
-        one_of(*QUEUE_TARGETS)("default_queue_type", default_queue_type)
-    check_strings("A Vhost's tags", tags)
-    spec = {"defaultQueueType": default_queue_type, "tags": list(tags)}
-    return {key: value for key, value in spec.items() if value}
-
-
 def _report_file(name: str, path: str | Path, file: ImportedFile, accept: Sequence[str]) -> None:
     accepted = parse_accepted(accept)
     if mistakes := [problem for problem in file.review.mistakes if not accepted.covers(problem)]:
@@ -286,8 +313,3 @@ def _report_file(name: str, path: str | Path, file: ImportedFile, accept: Sequen
 def _check_arguments(definitions: Definitions, alert_backlog: object, version: Version | None) -> None:
     check_short_form(definitions, version)
     check_integer("alert_backlog", alert_backlog, 0)
-
-
-def _check_pods(namespace: object, labels: object) -> None:
-    check_name("A client's namespace", namespace)
-    check_labels("A client's pods", labels)

@@ -94,6 +94,7 @@ def vhost(call: Call, ca: str) -> None:
     existing = call(eco2.RabbitMQ.existing, "zz", namespace="zz-mq", cluster=WATCHED, tls_ca=ca, network_policies=True)
     created = call(eco2.Vhost, "shop", broker=existing, vhost="zz", queues=[queue], policies=[policy])
     call(created.client, "api", namespace="zz-api", pods={"app": "zz"}, consumes=["orders"], egress_policy=True)
+    call(created.client, "remote", addresses=["10.20.0.0/16"], consumes=["orders"])
 
 
 def postgres(call: Call, ca: str) -> None:

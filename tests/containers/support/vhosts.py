@@ -37,14 +37,15 @@ class LiveVhost(Broker):
             for resource in stack.of_kind(kind):
                 self._send(*build_request(kind, resource.spec | {"vhost": self.vhost}))
         for permission in stack.of_kind("Permission"):
-            self._add_client(permission.spec)
+            user = stack.one("User", permission.spec["userReference"]["name"])
+            self._add_client(permission.spec, user.spec.get("tags", []))
         return stack
 
-    def _add_client(self, permission: Json) -> None:
+    def _add_client(self, permission: Json, tags: list[str]) -> None:
         client = permission["userReference"]["name"].rpartition(".")[2]
         user = f"{self.vhost}.{client}"
         password = uuid.uuid4().hex
-        self._send("PUT", ["users", user], {"password": password, "tags": ""})
+        self._send("PUT", ["users", user], {"password": password, "tags": tags})
         self._send("PUT", ["permissions", self.vhost, user], permission["permissions"])
         self.urls[client] = f"amqp://{user}:{password}@127.0.0.1:{self.amqp_port}/{self.vhost}"
 

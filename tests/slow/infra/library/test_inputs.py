@@ -19,7 +19,7 @@ from tests.common.recording import Recording, record
 Replace = Callable[[str, Any], Any]
 """Takes an argument's name, such as ``Web.host``, and its value. Returns the value to pass."""
 Run = Callable[[Any, Replace], Recording]
-RETURNED_BY_METHODS = (eco2.Egress, eco2.Publisher, eco2.VhostClient)
+RETURNED_BY_METHODS = (eco2.Egress, eco2.Publisher, eco2.VhostClient, eco2.VhostViewer)
 
 
 def list_callables() -> Iterator[Any]:

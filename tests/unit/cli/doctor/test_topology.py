@@ -159,3 +159,10 @@ def test_unreadable_export_is_a_warning_that_does_not_quote_it(cluster: Deployed
     [line] = cluster.problems()
     assert "warning topology: rabbitmq/eco2-rabbitmq could not be compared" in line
     assert "secret" not in line
+
+
+def test_missing_vhost_limit_is_reported(cluster: DeployedCluster) -> None:
+    declare(cluster, "Vhost", "eco2", limits={"connections": 5, "queues": 9})
+    parameter = {"component": "vhost-limits", "name": "limits", "vhost": "eco2", "value": {"max-queues": 9}}
+    cluster.definitions = cluster.definitions | {"parameters": [parameter]}
+    cluster.failure("differs in the vhost eco2 (max-connections is unset instead of 5)", RESTART)

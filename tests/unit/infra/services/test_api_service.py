@@ -5,9 +5,10 @@ import json
 import pytest
 
 from infra.config import settings
-from infra.config.gateway import INTERNAL_ANNOTATIONS, has_internal_load_balancer
+from infra.config.gateway import has_internal_load_balancer
 from infra.config.services import ApiSettings
 from infra.library.kubernetes.flows import Addresses, Namespace
+from infra.library.kubernetes.load_balancers import INTERNAL_ANNOTATIONS
 from infra.library.kubernetes.workload import Exposure
 from infra.services import api_service, gateway
 from infra.services.flows import API, GATEWAY, PROMETHEUS
