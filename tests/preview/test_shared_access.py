@@ -25,9 +25,9 @@ def test_report_says_who_gains_what(tmp_path: Path) -> None:
 
     def review() -> str:
         report = repository.shell(PREVIEW)
-        print(report)
         assert report.startswith("Review carefully")
         assert "RabbitmqCluster" not in report
+        assert not section(report, Section.NOT_COMPARED)
         repository.shell(COMMIT)
         return report
 

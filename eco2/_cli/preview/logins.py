@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator
 from eco2._cli.preview.differences import get_value_at_path
 from eco2._cli.preview.grants import BROKER_PERMISSION, NETWORK_POLICY, list_at, to_text
 from eco2._engine.events import Step
+from infra.library.kubernetes.names import to_label_value
 
 _USER = "rabbitmq.com/User"
 _NAME = "app.kubernetes.io/name"
@@ -14,7 +15,7 @@ def describe_logins(step: Step, stack: Iterable[Step]) -> Iterator[str]:
     if step.kind == BROKER_PERMISSION and step.operation == "create":
         yield from _describe_viewer(step, stack)
     elif step.kind == NETWORK_POLICY and "eco2:rabbitmq:Vhost" in step.parent_types:
-        yield from _describe_outside_client(step)
+        yield from _describe_outside_client(step, stack)
 
 
 def _describe_viewer(permission: Step, stack: Iterable[Step]) -> Iterator[str]:
@@ -27,7 +28,7 @@ def _describe_viewer(permission: Step, stack: Iterable[Step]) -> Iterator[str]:
         yield f"lets {to_text(name)} see the queues, rates and consumers of the vhost {vhost} in the management UI"
 
 
-def _describe_outside_client(policy: Step) -> Iterator[str]:
+def _describe_outside_client(policy: Step, stack: Iterable[Step]) -> Iterator[str]:
     old, new = (
         {
             to_text(cidr)
@@ -38,5 +39,7 @@ def _describe_outside_client(policy: Step) -> Iterator[str]:
         for inputs in (policy.old, policy.new)
     )
     if added := sorted(new - old):
-        client = to_text(policy.new["metadata"]["labels"][_NAME])
+        label = to_text(policy.new["metadata"]["labels"][_NAME])
+        users = (to_text(step.metadata.get("name")) for step in stack if step.kind == _USER)
+        client = next((name for name in users if to_label_value(name) == label), label)
         yield f"lets the client {client} connect from outside the cluster, from {', '.join(added)}"

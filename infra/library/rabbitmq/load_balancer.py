@@ -111,6 +111,8 @@ def _choose_name(broker: RabbitMQ) -> pulumi.Input[str]:
 
 
 def _read_address(status: Any) -> str:
-    """Returns an empty string if no cluster has given the Service an address, as under Pulumi's mocks."""
-    entries = ((status or {}).get("load_balancer") or {}).get("ingress") or [{}]
+    """Without a cluster, the status is missing under Pulumi's mocks, and is a placeholder in an offline run."""
+    if not isinstance(status, dict):
+        return str(status or "")
+    entries = (status.get("load_balancer") or {}).get("ingress") or [{}]
     return str(entries[0].get("hostname") or entries[0].get("ip") or "")
