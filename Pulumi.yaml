@@ -34,13 +34,13 @@ config:
     description: Envoy image for the gateway.
   rabbitmqImage:
     type: string
-    default: rabbitmq:4.2.9-management
+    default: ""
     description: >-
-      RabbitMQ image. Before you change it on a running stack, check the supported upgrade paths in
-      docs/how-to/upgrade.md.
+      RabbitMQ image. If empty, a new broker gets the newest release, and a deployed one keeps its series. Before you
+      change it on a running stack, check the supported upgrade paths in docs/how-to/upgrade.md.
   redisImage:
     type: string
-    default: redis:8.2.11
+    default: redis:8.2.13
     description: Redis image.
   postgresImage:
     type: string
@@ -109,7 +109,7 @@ config:
       version such as `v0.34.2`, set `alertmanagerVersion`.
   nginxImage:
     type: string
-    default: nginx:1.30.8-alpine
+    default: nginx:1.30.9-alpine
     description: nginx image. It runs only in your own program, where it serves the `static` files of a `Web`.
   redisExporterImage:
     type: string

@@ -220,7 +220,7 @@ services:
 
   rabbitmq:
     <<: *service
-    # Volumes of earlier releases keep this series. For a new volume, `make run` writes a newer image to .env.
+    # `make run` writes the image to .env. Only a volume of this series can have a .env without one.
     image: ${RABBITMQ_IMAGE:-rabbitmq:4.2.9-management}
     # The hostname is fixed, because the data belongs to the node rabbit@rabbitmq.
     hostname: rabbitmq
@@ -239,7 +239,7 @@ services:
 
   redis:
     <<: *service
-    image: ${REDIS_IMAGE:-redis:8.2.11}
+    image: ${REDIS_IMAGE:-redis:8.2.13}
     user: redis
     # Redis rewrites its files before it stops.
     stop_grace_period: 90s

@@ -17,6 +17,7 @@ from eco2._project.stack_file import (
     qualify_setting_key,
 )
 from infra.library.engine.rollback import ROLLED_BACK_AT
+from infra.library.rabbitmq.versions import NEWEST_IMAGE
 
 SECRETS = (MODEL_KEY, *PASSWORDS)
 """A workspace generates values for these keys."""
@@ -134,6 +135,8 @@ def make_setting_placeholders(
     if needs_digests:
         images = {**IMAGE_KEYS, **REQUESTED_IMAGE_KEYS, "kafkaConnectImage": "connect"}
         required |= {key: f"registry.example/{name}:preview{NO_DIGEST}" for key, name in images.items()}
+        if not has_esc:
+            required["rabbitmqImage"] = NEWEST_IMAGE + NO_DIGEST
     values = {}
     for key, placeholder in qualify_keys(required, NAMESPACE).items():
         if key in stack_config:

@@ -8,7 +8,6 @@ from eco2._base.errors import CliError
 from eco2._project.stack_file import CLUSTER, POSTGRES, PROMETHEUS, TOPOLOGY, eco2_manifest_keys, qualify_setting_key
 from infra.library.engine.resource_types import OPERATOR
 
-BROKER = "kubernetes:rabbitmq.com/v1beta1:RabbitmqCluster"
 DATABASE = "kubernetes:postgresql.cnpg.io/v1:Cluster"
 
 DEFINITIONS = {

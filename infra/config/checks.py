@@ -37,9 +37,7 @@ def check_store_password(name: str, value: str, *, refused: str) -> str:
 def check_digests(images: Mapping[str, str]) -> None:
     loose = {key: image for key, image in images.items() if "@" not in image}
     if loose:
-        listed = ", ".join(
-            f"{key} ({image or 'empty, so the tag in its manifest is used'})" for key, image in loose.items()
-        )
+        listed = ", ".join(f"{key} ({image or 'empty, so a default tag is used'})" for key, image in loose.items())
         raise SettingsError(
             f"imageDigests is required, but these images have no digest: {listed}. A tag can be changed to point to "
             "another image. Use: pulumi config set KEY NAME:TAG@sha256:…, with the digest that "

@@ -45,7 +45,7 @@ def preview() -> Iterator[Figure]:
     """Previews the dev stack, a program with the same resources as literal values, and one with as many empty ones."""
     with scratch_checkout(Checkout(get_pristine_checkout())) as place, tempfile.TemporaryDirectory() as folder:
         workspace = create_offline_workspace(place, "dev", {})
-        resources = _serialize_in_order(preview_plan(workspace))
+        resources = _serialize_in_order(preview_plan(workspace, {}))
         # The lab disables the engine's logs with this file.
         (place.backend / "home" / "logs").unlink(missing_ok=True)
         ours, count = _measure(workspace, place.root, f"--config-file={workspace.stack_file}")

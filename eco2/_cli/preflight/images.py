@@ -60,6 +60,9 @@ def _list_program_image_keys(stack: Stack) -> list[str]:
     if stack.is_eco2:
         # An edited program may add a ``Web`` with static files.
         keys = [*program.stack_images(stack), *_list_declared_images(stack, ["nginxImage"])]
+        if not stack.has_setting(BROKER_IMAGE) and stack.get("imageDigests") != REQUIRED:
+            # The program then chooses the image, and doctor checks the one that runs.
+            keys = [key for key in keys if qualify_setting_key(key) != BROKER_IMAGE]
     else:
         operators = manifests.possible_manifest_keys(stack)
         keys = _list_declared_images(stack, _LIBRARY_IMAGES) + [key.replace("Manifest", "Image") for key in operators]
@@ -190,6 +193,8 @@ class _ImageCheck:
         if self.stack.is_secret(self.key):
             return warning_finding(self._subject, "The image's name is a secret, so it is not checked.")
         text = self.stack.get(self.key) or self._manifest_image()
+        if not text and self.key == BROKER_IMAGE:
+            return self._unverified_finding(text, "The stack names no image.", self._setup_command)
         if not text:
             return self._unverified_finding(
                 text, "The image is unknown until its operator's manifest is pinned and readable."

@@ -9,10 +9,10 @@ from eco2._cli.preflight.nodes import find_application_nodes, may_add_nodes
 from eco2._cli.preflight.replicas import REPLICAS_OF_STORES
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient
-from eco2._project.declarations import BROKER, DATABASE, Resource, count_replicas, is_below, read_input
+from eco2._project.declarations import DATABASE, Resource, count_replicas, is_below, read_input
 from infra.config.resources import Component
 from infra.config.settings import Settings
-from infra.library.engine.resource_types import OPERATOR
+from infra.library.engine.resource_types import OPERATOR, RABBITMQ_CLUSTER
 from infra.library.kubernetes.resources import amount
 
 _GIB = 2**30
@@ -40,7 +40,7 @@ def check_memory(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
 
 def _sum_declared_memory(stack: Stack) -> float:
     """Returns the bytes that the stack's pods request on the application's nodes."""
-    brokers = [] if stack.has_setting("rabbitmqNodeDomain") else [BROKER]
+    brokers = [] if stack.has_setting("rabbitmqNodeDomain") else [RABBITMQ_CLUSTER]
     objects = stack.declarations.list_objects("Deployment", "StatefulSet", "Prometheus", DATABASE, *brokers)
     workloads = (obj for obj in objects if not is_below(obj, OPERATOR))
     return _WITHOUT_SETTINGS + sum(count_replicas(obj) * sum(_list_memory_requests(obj)) for obj in workloads)

@@ -12,10 +12,10 @@ from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_find
 from eco2._cli.manifests import required_manifest_keys
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, Object, is_true, labels_of, name_of, namespace_of
-from eco2._project.declarations import BROKER, DATABASE, DEFINITIONS
+from eco2._project.declarations import DATABASE, DEFINITIONS
 from eco2._project.stack_file import CLUSTER, POSTGRES, PROMETHEUS, TOPOLOGY
 from eco2._routing.versions import format_version, parse_version
-from infra.library.engine.resource_types import RABBITMQ_PREFIX
+from infra.library.engine.resource_types import RABBITMQ_CLUSTER, RABBITMQ_PREFIX
 from infra.library.kubernetes.labels import PART_OF
 from infra.library.kubernetes.ownership import OWNER, get_annotation
 from infra.library.kubernetes.releases import full_image_version
@@ -153,7 +153,11 @@ def _check_existing_rabbitmq_operators(
     if topology is None:
         return
     yield from _check_topology_version(stack, topology)
-    has_broker = not stack.has_setting("rabbitmqExisting") if stack.is_eco2 else stack.declarations.list_objects(BROKER)
+    has_broker = (
+        not stack.has_setting("rabbitmqExisting")
+        if stack.is_eco2
+        else stack.declarations.list_objects(RABBITMQ_CLUSTER)
+    )
     if has_broker:
         yield from _check_operator_is_shared(cluster, subject, topology)
         yield from _check_same_namespace(cluster, topology)

@@ -1,7 +1,8 @@
 """Finds how many replicas a stack runs, each of which needs its own node."""
 
 from eco2._cli.stack import Stack
-from eco2._project.declarations import BROKER, DATABASE, count_replicas, is_below
+from eco2._project.declarations import DATABASE, count_replicas, is_below
+from infra.library.engine.resource_types import RABBITMQ_CLUSTER
 
 REPLICAS_OF_STORES = 3
 
@@ -11,7 +12,7 @@ _REDIS = "eco2:redis:Redis"
 def count_brokers(stack: Stack) -> int:
     if stack.is_eco2:
         return stack.get_int("rabbitmqReplicas")
-    return max(map(count_replicas, stack.declarations.list_objects(BROKER)), default=1)
+    return max(map(count_replicas, stack.declarations.list_objects(RABBITMQ_CLUSTER)), default=1)
 
 
 def count_store_replicas(stack: Stack) -> int:

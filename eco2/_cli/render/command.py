@@ -17,7 +17,7 @@ from eco2._cli.preview.planning import (
     read_stack_settings,
     scratch_checkout,
 )
-from eco2._cli.render import applying, argocd, directory, plan, secrets
+from eco2._cli.render import applying, argocd, brokers, directory, plan, secrets
 from eco2._cli.render.objects import check_known, render_object
 from eco2._cli.render.plan import PlannedResource
 from eco2._cli.render.waves import assign_waves
@@ -52,7 +52,9 @@ def render_stack(checkout: Checkout, options: RenderOptions) -> None:
         workspace = Workspace(
             temporary, options.stack, programs, source=options.stack_file, secret=secrets.make_secret_marker
         )
+        rendered = brokers.read_rendered_brokers(options.out)
         left_open = {key.removeprefix(f"{NAMESPACE}:"): value for key, value in list_placeholders(workspace).items()}
+        left_open = brokers.keep_series(left_open, rendered)
         workspace.install_engine_and_plugins(["kubernetes", "aws"])
         config = add_declared_settings(temporary, stack_config)
         extra_secrets = [*optional_secrets({"config": config}, options.settings), *program_secrets(stack_config)]
@@ -60,7 +62,7 @@ def render_stack(checkout: Checkout, options: RenderOptions) -> None:
             {**left_open, **options.settings, **manifests},
             {key: secrets.make_secret_marker(key) for key in extra_secrets},
         )
-        resources = preview_plan(workspace)
+        resources = preview_plan(workspace, brokers.to_variables(rendered))
         written = read_stack_file(workspace.stack_file)["config"]
         values = add_declared_settings(temporary, written)
         needed = needed_secrets({"config": values})
@@ -73,7 +75,7 @@ def render_stack(checkout: Checkout, options: RenderOptions) -> None:
     for script in (secrets.SCRIPT, applying.SCRIPT):
         files[script] = applying.with_context(files[script], str(config.get("kubernetes:context") or ""))
     chosen = {key: value for key, value in left_open.items() if key not in options.settings}
-    unset = sorted(key for key, value in chosen.items() if any(value in text for text in files.values()))
+    unset = sorted(key for key, value in chosen.items() if value and any(value in text for text in files.values()))
     files[argocd.APPLICATION] = directory.as_yaml(
         argocd.build_argocd_application(f"{project}-{options.stack}", options.out)
     )
@@ -93,12 +95,12 @@ def _check_rendered_load_balancer(out: Path, service_type: str) -> None:
         raise CliError(f"{out}: {error}") from None
 
 
-def preview_plan(workspace: Workspace) -> list[PlannedResource]:
+def preview_plan(workspace: Workspace, variables: Mapping[str, str]) -> list[PlannedResource]:
     """Return the engine's plan. Raises ``CliError`` with the program's error messages."""
     saved = workspace.checkout.scratch / "plan.json"
     # --show-secrets reveals only markers, because the real secrets are not known here.
     options = ["--json", "--show-secrets", f"--save-plan={saved}"]
-    outcome = workspace.pulumi.with_variables(secrets.PASSWORD_MARKER_ENV).operate("preview", *options)
+    outcome = workspace.pulumi.with_variables({**secrets.PASSWORD_MARKER_ENV, **variables}).operate("preview", *options)
     if outcome.code:
         raise CliError(plan.read_preview_errors(outcome.output) or f"the preview has failed:\n{outcome.last_lines}")
     return plan.parse_plan(saved.read_text("utf-8"))

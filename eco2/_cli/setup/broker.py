@@ -1,94 +1,95 @@
-"""Gives a new stack the newest RabbitMQ. The program's default is older, so that deployed stacks keep their series."""
+"""Writes the broker's image into the stack's file, so that setup can pin it and offline previews know its series."""
 
-import re
+from collections.abc import Sequence
 
 from eco2._base.paths import Checkout
-from eco2._cli.findings import Finding, Severity, set_command, warning_finding
+from eco2._cli.findings import Finding, failed_finding, warning_finding
 from eco2._cli.preflight.checks import stack_architectures
-from eco2._cli.preflight.images import BROKER_IMAGE, check_one_image, required_image_keys
+from eco2._cli.preflight.images import BROKER_IMAGE, check_one_image
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
-from eco2._engine.kubectl import ClusterClient, ClusterError, Object, labels_of, name_of, namespace_of
+from eco2._engine.kubectl import ClusterClient, ClusterError
+from eco2._project.declarations import read_input
 from eco2._project.requirements import version_mismatch_warning
-from eco2._project.stack_file import read_stack_file
-from infra.library.engine.errors import SettingsError
-from infra.library.kubernetes.labels import PART_OF
-from infra.library.kubernetes.ownership import OWNER, get_annotation
-from infra.library.rabbitmq.versions import NEWEST_IMAGE
-from infra.library.settings.keys import defaults
+from eco2._routing.versions import rabbitmq_image_version
+from infra.library.engine.resource_types import RABBITMQ_CLUSTER
+from infra.library.rabbitmq.known_brokers import KnownBroker, list_cluster_brokers, list_state_brokers
+from infra.library.rabbitmq.versions import NEWEST_IMAGE, choose_image, is_official_release
 from infra.services.broker import CLUSTER
 from infra.services.namespaces import RABBITMQ
 
-_CLAIM = re.compile(r"persistence-(?P<broker>.+)-server-\d+")
-"""Matches the name that the cluster operator gives a broker's volume claim."""
+_SUBJECT = "rabbitmq version"
+
+_Address = tuple[str | None, str]
+"""A broker's namespace, or None if only an update knows it, and its name."""
 
 
 def plan_broker_image(plan: SetupPlan, cluster: ClusterClient) -> list[Finding]:
-    """Plans the newest image, or returns a warning that says why an undeployed stack keeps the default."""
-    stack = plan.stack
-    if stack.is_deployed or not _runs_default_image(stack):
+    """Plans the newest patch release of the brokers' series, or returns the reason why it cannot."""
+    if BROKER_IMAGE in plan.asked_for:
         return []
-    if reason := _find_data_risk(stack, cluster) or _find_image_obstacle(stack, cluster):
-        return [warning_finding("rabbitmq version", f"The stack keeps {stack.get(BROKER_IMAGE)}. {reason}")]
-    plan.values[BROKER_IMAGE] = NEWEST_IMAGE
+    return _plan_patch(plan, cluster) if plan.stack.has_setting(BROKER_IMAGE) else _plan_first_image(plan, cluster)
+
+
+def _plan_patch(plan: SetupPlan, cluster: ClusterClient) -> list[Finding]:
+    """Leaves an image of another registry or variant, whose newer tags may not exist."""
+    stack = plan.stack
+    current = stack.get(BROKER_IMAGE)
+    tagged = current.partition("@")[0]
+    if not is_official_release(current) or (image := choose_image([rabbitmq_image_version(current)])) == tagged:
+        return []
+    if stack.get("imagePullPolicy") == "Never":
+        return [warning_finding(_SUBJECT, f"The stack keeps {tagged}, because the nodes may not pull {image}.")]
+    newer = stack.with_settings({BROKER_IMAGE: image})
+    finding = check_one_image(newer, BROKER_IMAGE, stack_architectures(stack, cluster), None)
+    if pinned := finding.settings.get(BROKER_IMAGE):
+        plan.values[BROKER_IMAGE] = pinned
+        return []
+    return [warning_finding(_SUBJECT, f"The stack keeps {tagged}, because setup cannot pin {image}. {finding.text}")]
+
+
+def _plan_first_image(plan: SetupPlan, cluster: ClusterClient) -> list[Finding]:
+    stack = plan.stack
+    if not (addresses := _list_declared_brokers(stack)):
+        return []
+    if version_mismatch_warning(Checkout.locate_current(), stack.folder):
+        return [warning_finding(_SUBJECT, "The project requires another version of Eco², so setup chooses no image.")]
+    try:
+        brokers = _find_earlier_brokers(stack, cluster, addresses)
+    except ClusterError as error:
+        return [_unknown_series_finding(f"Setup cannot tell whether the cluster has data of a broker. {error}")]
+    if unknown := sorted(str(broker) for broker in brokers if not broker.version):
+        return [_unknown_series_finding(f"Setup cannot tell which series wrote the data of {', '.join(unknown)}.")]
+    if not (image := choose_image([broker.version for broker in brokers])):
+        text = f"The brokers run different series, so {BROKER_IMAGE} stays unset and each broker keeps its own."
+        return [warning_finding(_SUBJECT, text)]
+    plan.values[BROKER_IMAGE] = image
     return []
 
 
-def _runs_default_image(stack: Stack) -> bool:
-    is_chosen = stack.is_chosen(BROKER_IMAGE) or stack.get(BROKER_IMAGE) != defaults()["rabbitmqImage"]
-    try:
-        return not is_chosen and BROKER_IMAGE in required_image_keys(stack)
-    except SettingsError:
-        return False  # The checks report the error, and pin no image until it is fixed.
+def _unknown_series_finding(text: str) -> Finding:
+    option = "--image rabbitmqImage="
+    remedy = f"Add {option}IMAGE with the version that wrote the data. Without data, add {option}{NEWEST_IMAGE}."
+    return failed_finding(_SUBJECT, f"{text} {remedy}")
 
 
-def _find_data_risk(stack: Stack, cluster: ClusterClient) -> str:
-    """An empty state does not prove that there is no data: volumes are retained, and rendered files have no state."""
-    command = set_command(stack.name, BROKER_IMAGE, NEWEST_IMAGE)
-    remedy = (
-        f"To use existing data, set {BROKER_IMAGE} to the version that wrote it. To start empty, run `{command}` "
-        "and then setup again."
-    )
-    try:
-        brokers = _find_earlier_brokers(stack, cluster)
-    except ClusterError as error:
-        return f"Setup cannot tell whether the cluster has data of an earlier broker. {error} {remedy}"
-    return f"The cluster may have this stack's data in {', '.join(sorted(brokers))}. {remedy}" if brokers else ""
-
-
-def _find_earlier_brokers(stack: Stack, cluster: ClusterClient) -> set[str]:
-    """Returns the brokers, as NAMESPACE/NAME, that exist or have left volumes, and that may be this stack's."""
-    live = {f"{namespace_of(obj)}/{name_of(obj)}": obj for obj in cluster.items("rabbitmqclusters.rabbitmq.com")}
-    claims = [
-        *(claim["metadata"] for claim in cluster.items("persistentvolumeclaims")),
-        *(volume["spec"].get("claimRef", {}) for volume in cluster.items("persistentvolumes")),
+def _list_declared_brokers(stack: Stack) -> list[_Address]:
+    """Returns the brokers to which the setting would apply. An offline run gives those the newest image."""
+    own: list[_Address] = [(RABBITMQ, CLUSTER)] if stack.is_eco2 and not stack.has_setting("rabbitmqExisting") else []
+    declared = stack.declarations
+    brokers = [] if declared.error else declared.list_objects(RABBITMQ_CLUSTER)
+    return own + [
+        (read_input(broker, "metadata", "namespace"), read_input(broker, "metadata", "name"))
+        for broker in brokers
+        if read_input(broker, "spec", "image") == NEWEST_IMAGE
     ]
-    brokers = live.keys() | {
-        f"{claim.get('namespace')}/{match['broker']}"
-        for claim in claims
-        if (match := _CLAIM.fullmatch(claim.get("name", "")))
-    }
-    if stack.is_eco2:
-        return brokers & {f"{RABBITMQ}/{CLUSTER}"}
-    # The program may have had a broker of another name.
-    return brokers - {name for name, broker in live.items() if _has_other_owner(stack, cluster, broker)}
 
 
-def _has_other_owner(stack: Stack, cluster: ClusterClient, broker: Object) -> bool:
-    if labels_of(broker).get("app.kubernetes.io/part-of") != PART_OF:
-        return True
-    namespace = cluster.get("namespaces", namespace_of(broker)) or {"metadata": {}}
-    owner = get_annotation(broker["metadata"], OWNER) or get_annotation(namespace["metadata"], OWNER)
-    project = read_stack_file(stack.folder / "Pulumi.yaml")["name"]
-    return owner not in ("", f"{project}/{stack.name.rpartition('/')[2]}")
-
-
-def _find_image_obstacle(stack: Stack, cluster: ClusterClient) -> str:
-    if version_mismatch_warning(Checkout.locate_current(), stack.folder):
-        return f"The project requires another version of Eco², which may not support {NEWEST_IMAGE}."
-    if stack.get("imagePullPolicy") == "Never":
-        return f"The nodes may lack {NEWEST_IMAGE}, and imagePullPolicy is Never."
-    newest = stack.with_settings({BROKER_IMAGE: NEWEST_IMAGE})
-    finding = check_one_image(newest, BROKER_IMAGE, stack_architectures(stack, cluster), None)
-    is_unusable = finding.state is Severity.FAILED and not finding.settings
-    return f"The newest image cannot be used. {finding.text}" if is_unusable else ""
+def _find_earlier_brokers(stack: Stack, cluster: ClusterClient, addresses: Sequence[_Address]) -> list[KnownBroker]:
+    """An empty state does not prove that there is no data: volumes are retained, and rendered files have no state."""
+    deployed = list_state_brokers(stack.resources)
+    if not (missing := [address for address in addresses if not any(broker.is_at(*address) for broker in deployed)]):
+        return deployed
+    kinds = ("rabbitmqclusters.rabbitmq.com", "persistentvolumeclaims", "persistentvolumes")
+    live = list_cluster_brokers(*map(cluster.items, kinds))
+    return deployed + [broker for broker in live if any(broker.is_at(*address) for address in missing)]

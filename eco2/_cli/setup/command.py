@@ -67,12 +67,12 @@ def run_setup(stack: Stack, options: SetupOptions, prompter: Prompter) -> int:
     plan_access(plan, cluster)
     say("Checking the operators' manifests and the images ...")
     apply_fixes(plan, cluster, {**checks.CLUSTER_CHECKS, "releases": choose_operator_releases})
-    broker_warnings = plan_broker_image(plan, cluster)
+    broker_findings = plan_broker_image(plan, cluster)
     apply_fixes(plan, cluster, checks.STACK_CHECKS)
     for build in builds:
         plan.values.pop(build.key, None)
     findings, awaited = _remaining_findings(plan.stack, cluster, builds)
-    findings += [*context_findings, *broker_warnings]
+    findings += [*context_findings, *broker_findings]
     say("\nThese checks include the changes that setup proposes:")
     say("\n".join([*(finding.format_line(stack.name, cluster.kubectl) for finding in findings), ""]))
     policies.update_from_plan(plan, cluster, [build.reference for build in builds])

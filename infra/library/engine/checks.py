@@ -63,7 +63,7 @@ def as_tuple(name: str, values: Sequence[pulumi.Input[str]]) -> tuple[pulumi.Inp
 
 @when_known
 def check_image(name: str, image: str) -> None:
-    """Requires a fixed tag or a digest. An empty string is valid: it selects the image in the operator's manifest."""
+    """Requires a fixed tag or a digest. An empty string is valid: it selects a default image."""
     if is_floating(image):
         raise SettingsError(f"{name} {image!r} needs {FIXED_VERSION}")
     check_digest(name, image)

@@ -32,8 +32,8 @@ class Program:
     """The values of the secret arguments, which errors must omit."""
     errors: set[str] = field(default_factory=set)
     """The errors and warnings that have been logged. An Output passes its error on to all of its consumers."""
-    deployed_urns: list[str] | None = None
-    """The resources in the stack's state, once a renamed component has asked for them."""
+    initial_state: object = field(default=None, repr=False)
+    """The resources in the stack's state, once a component has asked for them."""
     addresses: set[tuple[str, object, object]] = field(default_factory=set)
     """The kind, namespace and name of each Kubernetes object that the live checks have seen."""
     replaced_images: dict[str, str] | None = None

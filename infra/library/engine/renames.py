@@ -4,18 +4,13 @@ Neither Kubernetes nor RabbitMQ can rename an object, so a component keeps its d
 Version 0.1.0 renamed the objects with their component, and later versions do not. Only the state tells which happened.
 """
 
-import asyncio
-from concurrent.futures import ThreadPoolExecutor, wait
-
 import grpc
 import pulumi
 
 from .checks import DNS_LABEL
 from .errors import SettingsError
-from .program import current_program, has_engine
-from .state import create_state_reader
-
-_BLOCKING_SECONDS = 5
+from .program import has_engine
+from .state import read_initial_state
 
 
 def choose_object_name(type_: str, name: str, opts: pulumi.ResourceOptions | None) -> str:
@@ -24,7 +19,7 @@ def choose_object_name(type_: str, name: str, opts: pulumi.ResourceOptions | Non
     if len(candidates) == 1 or not has_engine():
         return candidates[0]
     try:
-        urns = list_deployed_urns()
+        urns = list(read_initial_state())
     except grpc.RpcError as error:
         raise SettingsError(
             f"Cannot read the stack's state to see whether the objects of {name} have the name "
@@ -55,19 +50,3 @@ def _find_deployed_name(urns: list[str], type_: str, parent: str, candidates: li
         if component == type_ and name in candidates:
             children.append((its_parent != parent, candidates.index(name)))
     return candidates[min(children)[1]] if children else None
-
-
-def list_deployed_urns() -> list[str]:
-    program = current_program()
-    if program.deployed_urns is None:
-        with ThreadPoolExecutor(1) as thread:
-            state = thread.submit(create_state_reader())
-            # Block first, because ``name_child`` expects no Output to resolve before all components are declared.
-            # An engine whose workers all wait for hooks answers only while the event loop runs.
-            if wait([state], _BLOCKING_SECONDS).not_done:
-                # The SDK has no public way to run its loop here. Only this rare case depends on the private one.
-                from pulumi.runtime.sync_await import _sync_await
-
-                _sync_await(asyncio.wrap_future(state))
-            program.deployed_urns = list(state.result())
-    return program.deployed_urns

@@ -7,6 +7,7 @@ NAMESPACE = "kubernetes:core/v1:Namespace"
 SECRET = "kubernetes:core/v1:Secret"
 STATEFUL_SET = "kubernetes:apps/v1:StatefulSet"
 
+RABBITMQ_CLUSTER = "kubernetes:rabbitmq.com/v1beta1:RabbitmqCluster"
 RABBITMQ_PREFIX = "kubernetes:rabbitmq.com/"
 """Begins the type of each custom resource of the RabbitMQ operators."""
 

@@ -5,7 +5,7 @@ import json
 import os
 import subprocess
 from collections.abc import Callable, Coroutine
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextvars import copy_context
 from typing import Any
 
@@ -16,8 +16,9 @@ from pulumi.runtime.proto import resource_pb2
 from pulumi.runtime.rpc import unwrap_rpc_secret
 from pulumi.runtime.settings import get_monitor
 
-from .program import has_engine
+from .program import current_program, has_engine
 
+_BLOCKING_SECONDS = 5
 _CLI_SECONDS = 60
 _THREADS = ThreadPoolExecutor(thread_name_prefix="state")
 """The event loop's own threads can all be busy with registrations."""
@@ -30,6 +31,22 @@ class UnreadableStack(Exception):
 async def read_state() -> Any:
     """Returns the result of ``create_state_reader``. Raises ``grpc.RpcError``."""
     return await asyncio.wrap_future(_THREADS.submit(create_state_reader()))
+
+
+def read_initial_state() -> Any:
+    """Like ``read_state``, but blocks, and reads only once in a program. Raises ``grpc.RpcError``."""
+    program = current_program()
+    if program.initial_state is None:
+        state = _THREADS.submit(create_state_reader())
+        # Block first, because ``name_child`` expects no Output to resolve before all components are declared.
+        # An engine whose workers all wait for hooks answers only while the event loop runs.
+        if wait([state], _BLOCKING_SECONDS).not_done:
+            # The SDK has no public way to run its loop here. Only this rare case depends on the private one.
+            from pulumi.runtime.sync_await import _sync_await
+
+            _sync_await(asyncio.wrap_future(state))
+        program.initial_state = state.result()
+    return program.initial_state
 
 
 def decode_outputs(resource: Any) -> dict[str, Any]:

@@ -20,9 +20,11 @@ class Images:
     Each image needs a tag other than ``latest``, or a digest. See docs/reference/versions.md for the tested versions.
     """
 
-    rabbitmq: pulumi.Input[str] = "rabbitmq:4.2.9-management"
-    """The RabbitMQ image. Read docs/how-to/upgrade.md before you change it. Setting: ``eco2:rabbitmqImage``."""
-    redis: pulumi.Input[str] = "redis:8.2.11"
+    rabbitmq: pulumi.Input[str] = ""
+    """The RabbitMQ image. If empty, a new broker gets the newest release, and a deployed one keeps its series. Read
+    docs/how-to/upgrade.md before you change it. Setting: ``eco2:rabbitmqImage``.
+    """
+    redis: pulumi.Input[str] = "redis:8.2.13"
     """The Redis image. Setting: ``eco2:redisImage``."""
     redis_exporter: pulumi.Input[str] = "oliver006/redis_exporter:v1.99.0"
     """The image of the Redis metrics exporter. Setting: ``eco2:redisExporterImage``."""
@@ -44,7 +46,7 @@ class Images:
     """
     postgres_operator: pulumi.Input[str] = ""
     """Overrides the image in the manifest of CloudNativePG. Setting: ``eco2:postgresOperatorImage``."""
-    nginx: pulumi.Input[str] = "nginx:1.30.8-alpine"
+    nginx: pulumi.Input[str] = "nginx:1.30.9-alpine"
     """The nginx image that serves the ``static`` files of a ``Web``. Setting: ``eco2:nginxImage``."""
     pull_policy: pulumi.Input[str] = "Always"
     """The pull policy of every container: ``Always``, ``IfNotPresent`` or ``Never``. Setting: ``eco2:imagePullPolicy``.

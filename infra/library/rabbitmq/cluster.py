@@ -193,7 +193,7 @@ class Broker(pulumi.ComponentResource):
             one_at_a_time(name, budget, selector(name, COMPONENT), pulumi.ResourceOptions(parent=self))
         self.host = service_host(name, args.namespace)
         self.reference = {"name": name, "namespace": args.namespace}
-        self.register_outputs({"host": self.host})
+        self.register_outputs({"host": self.host, "image": image})
 
 
 def _startup_probe(image: str) -> dict[str, str]:

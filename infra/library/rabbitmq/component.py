@@ -1,12 +1,13 @@
 """``RabbitMQ``: deploys a broker with its operators, or refers to an existing one."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from itertools import chain, count
 
 import pulumi
 from pulumi_kubernetes.networking.v1 import NetworkPolicy
 
-from eco2._routing.versions import parse_version
+from eco2._routing.versions import Version, parse_version, rabbitmq_image_version
 
 from ..engine.checks import as_tuple, check_certificates, check_name, without_mark
 from ..engine.errors import SettingsError
@@ -16,7 +17,7 @@ from ..engine.renames import choose_object_name
 from ..kubernetes import priority
 from ..kubernetes.changes import with_fixed_location
 from ..kubernetes.children import name_child, name_shared, when_ready
-from ..kubernetes.cluster import Cluster
+from ..kubernetes.cluster import Cluster, Images
 from ..kubernetes.dns import service_host
 from ..kubernetes.flows import EVERY_NAMESPACE, Flow, Namespace, Pods
 from ..kubernetes.labels import metadata_of
@@ -33,6 +34,7 @@ from ..settings.cluster import cluster_from_config
 from . import flows
 from .allowed_namespaces import ALL, ClientNamespaces, check_existing_broker
 from .cluster import AMQP_PORT, AMQPS_PORT, MANAGEMENT_PORT, NEEDED_PLUGINS, Broker, BrokerArgs, BrokerSettings
+from .default_image import DefaultImage
 from .operators import ClusterReference, load_releases
 from .ready import Ready
 from .routing_check import current_routing_check
@@ -75,6 +77,8 @@ class RabbitMQ(pulumi.ComponentResource):
     """The Secret with the administrator's ``username`` and ``password``."""
     namespaces: Sequence[pulumi.Resource] = ()
     """Use this as the ``depends_on`` of a resource that the brokers need to start, such as ``tls_secret``."""
+    version: Version | None = None
+    """Internal: None for an existing broker, and for an image that is an Output or has no version in its tag."""
     is_on_any_cluster = False
     """Internal: an existing broker without a provider is on the cluster of whichever app uses it."""
     _clients: ClientNamespaces | None = None
@@ -153,10 +157,11 @@ class RabbitMQ(pulumi.ComponentResource):
         if install_operators and (installed_version := load_releases(cluster.operators).topology.version):
             self.reference = ClusterReference(name, self.namespace, installed_version)
         super().__init__(_TYPE, resource_name, *with_fixed_location(opts, host=self.host))
+        images, confirmed = self._choose_images(name)
         broker = BrokerArgs(
             namespace=self.namespace,
             settings=settings,
-            images=cluster.images,
+            images=images,
             storage=priority.with_default_priority_class(cluster, self._own_class),
             user_namespaces=self._choose_allowed_namespaces(name),
             plugins=derive(_add_needed_plugins, plugins),
@@ -169,7 +174,8 @@ class RabbitMQ(pulumi.ComponentResource):
         closed = [self._isolate_namespaces(name, names, rows)] if create_namespaces else []
         installed = self._install_operators(closed) if install_operators else []
         # Clients wait for all children of the broker, which include the topology operator only in the installer.
-        Broker(name, broker, self._child_options([*closed, *(installed[:1] if is_installer else installed)]))
+        needed = self._child_options([*closed, *(installed[:1] if is_installer else installed)])
+        Broker(name, broker, pulumi.ResourceOptions.merge(needed, confirmed))
         watch_brokers(
             name, namespace=self.namespace, replicas=replicas, cluster=cluster, opts=self._child_options(closed)
         )
@@ -248,6 +254,16 @@ class RabbitMQ(pulumi.ComponentResource):
                 spec=policy_spec(self.pods, rows),
             )
         ]
+
+    def _choose_images(self, name: str) -> tuple[Images, pulumi.ResourceOptions | None]:
+        """Sets ``version``. Returns the images, and the options that make the broker wait for the check of its own."""
+        images, confirmed = self.cluster.images, None
+        if not images.rabbitmq:
+            default = DefaultImage(name, self.namespace)
+            images = replace(images, rabbitmq=default.image)
+            confirmed = pulumi.ResourceOptions(depends_on=default.confirm(self))
+        self.version = rabbitmq_image_version(images.rabbitmq) if isinstance(images.rabbitmq, str) else None
+        return images, confirmed
 
     def _choose_allowed_namespaces(self, name: str) -> InputList[str]:
         if self._allowed is not None:

@@ -12,9 +12,8 @@ from eco2._cli.setup import broker
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import Object
-from infra.library.kubernetes.ownership import OWNER
+from infra.library.engine.resource_types import RABBITMQ_CLUSTER
 from infra.library.rabbitmq.versions import NEWEST_IMAGE
-from infra.library.settings.keys import defaults
 from tests.common.cli import clusters
 from tests.common.cli.check_results import Stacks
 from tests.common.cli.clusters import k8s_object
@@ -25,6 +24,14 @@ pytestmark = pytest.mark.usefixtures("user")
 
 BROKERS = "rabbitmqclusters.rabbitmq.com"
 CLAIM = k8s_object("persistence-eco2-rabbitmq-server-0", "rabbitmq")
+
+
+def broker_object(image: str, name: str = "eco2-rabbitmq", namespace: str = "rabbitmq") -> Object:
+    return k8s_object(name, namespace, spec={"image": image})
+
+
+def in_state(image: str, name: str = "eco2-rabbitmq") -> Object:
+    return {"type": RABBITMQ_CLUSTER, "custom": True, "outputs": broker_object(image, name)}
 
 
 def outcome(stack: Stack, cluster: clusters.FakeCluster | None = None) -> str:
@@ -46,11 +53,34 @@ def test_new_stack_gets_newest_image_with_digest(user: User, tmp_path: Path, exa
     assert user.config("prod")["rabbitmqImage"] == f"{NEWEST_IMAGE}@{DIGEST}"
 
 
-def test_chosen_deployed_and_existing_brokers_stay(stack: Stacks) -> None:
-    assert not outcome(stack(rabbitmqImage=str(defaults()["rabbitmqImage"])))
+def test_own_images_and_existing_brokers_stay(stack: Stacks) -> None:
+    assert not outcome(stack(rabbitmqImage=f"rabbitmq:4.2.9-management@{DIGEST}"))
+    assert not outcome(stack(rabbitmqImage=f"mirror.example/rabbitmq:4.3.8-management@{DIGEST}"))
     assert not outcome(replace(stack(), declared={"eco2:rabbitmqImage": "mirror.example/rabbitmq:4.2.9"}))
-    assert not outcome(stack("dev", clusters.namespace_in_state("default")))
     assert not outcome(stack(rabbitmqExisting="mq", rabbitmqExistingNamespace="shared"))
+
+
+def test_image_of_an_earlier_setup_moves_to_the_newest_patch(stack: Stacks) -> None:
+    earlier = f"rabbitmq:4.3.8-management@sha256:{'1' * 64}"
+    assert outcome(stack(rabbitmqImage=earlier)) == f"rabbitmq:4.3.9-management@{DIGEST}"
+
+
+def test_image_of_an_option_stays(user: User) -> None:
+    assert user.setup(f"{DEV} --image rabbitmqImage=rabbitmq:4.3.8-management") == 0
+    assert user.config()["rabbitmqImage"] == f"rabbitmq:4.3.8-management@{DIGEST}"
+
+
+@pytest.mark.parametrize(("deployed", "planned"), [("4.2.9", "4.2.9"), ("4.3.8", "4.3.9")])
+def test_deployed_and_rendered_brokers_keep_their_series(stack: Stacks, deployed: str, planned: str) -> None:
+    image = f"rabbitmq:{deployed}-management"
+    cluster = clusters.kind().with_objects(persistentvolumeclaims=[CLAIM], **{BROKERS: [broker_object(image)]})
+    assert outcome(stack(), cluster) == f"rabbitmq:{planned}-management"
+    assert outcome(replace(stack(), resources=(in_state(image),))) == f"rabbitmq:{planned}-management"
+
+
+def test_brokers_of_different_series_get_no_common_image(stack: Stacks) -> None:
+    resources = (in_state("rabbitmq:4.2.9"), in_state("rabbitmq:4.3.8", "second"))
+    assert outcome(replace(stack(), resources=resources)).startswith("The brokers run different series")
 
 
 @pytest.mark.parametrize(
@@ -61,34 +91,37 @@ def test_chosen_deployed_and_existing_brokers_stay(stack: Stacks) -> None:
         {BROKERS: [k8s_object("eco2-rabbitmq", "rabbitmq")]},
     ],
 )
-def test_data_outside_the_state_keeps_the_default(stack: Stacks, objects: dict[str, list[Object]]) -> None:
-    assert "data in rabbitmq/eco2-rabbitmq" in outcome(stack(), clusters.kind().with_objects(**objects))
+def test_data_of_an_unknown_series_gets_no_image(stack: Stacks, objects: dict[str, list[Object]]) -> None:
+    text = outcome(stack(), clusters.kind().with_objects(**objects))
+    assert text.startswith("Setup cannot tell which series wrote the data of rabbitmq/eco2-rabbitmq")
 
 
-@pytest.mark.parametrize(("owner", "is_new"), [("shop/prod", True), ("shop/dev", False), ("", False)])
-def test_broker_of_another_stack_is_no_obstacle(stack: Stacks, owner: str, is_new: bool) -> None:
+def test_broker_of_another_name_is_no_obstacle(stack: Stacks) -> None:
     cluster = clusters.kind().with_objects(
-        namespaces=[k8s_object("mq", annotations={OWNER: owner})],
-        persistentvolumeclaims=[k8s_object("persistence-mq-server-0", "mq")],
-        **{BROKERS: [k8s_object("mq", "mq", {"app.kubernetes.io/part-of": "eco2"})]},
+        persistentvolumeclaims=[k8s_object("persistence-other-server-0", "rabbitmq")],
+        **{BROKERS: [broker_object("rabbitmq:4.2.9", namespace="other")]},
     )
-    assert (outcome(stack(example="celery"), cluster) == NEWEST_IMAGE) == is_new
     assert outcome(stack(), cluster) == NEWEST_IMAGE
 
 
-def test_setup_says_when_it_cannot_read_the_volumes(user: User, capsys: pytest.CaptureFixture[str]) -> None:
+def test_setup_stops_when_it_cannot_read_the_volumes(user: User, capsys: pytest.CaptureFixture[str]) -> None:
     user.cluster.forbidden = {"persistentvolumes"}
-    assert user.setup(DEV) == 0
-    assert user.config()["rabbitmqImage"] == f"{defaults()['rabbitmqImage']}@{DIGEST}"
-    assert "cannot tell whether the cluster has data" in capsys.readouterr().out
+    assert user.setup(DEV) == 1
+    option = f"--image rabbitmqImage={NEWEST_IMAGE}"
+    assert option in capsys.readouterr().out
+    assert user.setup(f"{DEV} {option}") == 0
 
 
-def test_unusable_newest_image_keeps_the_default(stack: Stacks, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unusable_patch_keeps_the_pinned_image(stack: Stacks, monkeypatch: pytest.MonkeyPatch) -> None:
     def missing(reference: Reference) -> None:
         raise NotFound("no such tag")
 
-    assert "imagePullPolicy is Never" in outcome(stack(imagePullPolicy="Never"))
+    earlier = f"rabbitmq:4.3.8-management@{DIGEST}"
+    assert outcome(stack(rabbitmqImage=earlier, imagePullPolicy="Never")).startswith("The stack keeps")
     monkeypatch.setattr(image_checks, "fetch_image_info", missing)
-    assert "no such tag" in outcome(stack())
+    assert outcome(stack(rabbitmqImage=earlier)).startswith("The stack keeps")
+
+
+def test_project_of_another_release_gets_no_image(stack: Stacks, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(broker, "version_mismatch_warning", lambda *_: "The project requires Eco² 0.1.0")
-    assert "another version of Eco²" in outcome(stack())
+    assert outcome(stack()).startswith("The project requires another version of Eco²")

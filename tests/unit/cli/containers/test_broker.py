@@ -17,6 +17,8 @@ FLAGS_4_2 = "['rabbitmq_4.2.0','rabbitmq_4.0.0',\n 'rabbitmq_4.1.0',restart_stre
 WITH_KHEPRI = FLAGS_4_2.replace("[", "[khepri_db,")
 FLAGS_4_3 = WITH_KHEPRI.replace("[", "['rabbitmq_4.3.0',")
 NEWEST = f"docker.io/{NEWEST_IMAGE}"
+NEWEST_4_2 = "docker.io/rabbitmq:4.2.9-management"
+NEWEST_4_3 = "docker.io/rabbitmq:4.3.9-management"
 EARLIER_PATCH = "docker.io/rabbitmq:4.3.1-management"
 CHOSEN_EARLIER = f"RABBITMQ_IMAGE={EARLIER_PATCH}\nECO2_CHOSEN_RABBITMQ_IMAGE={EARLIER_PATCH}\n"
 
@@ -66,13 +68,15 @@ def choose_image(folder, stored: str, flags: str | None) -> str | None:
     ("stored", "flags", "expected"),
     [
         pytest.param("", None, NEWEST, id="new volume"),
-        pytest.param("", WITH_KHEPRI, None, id="volume of an earlier release"),
-        pytest.param("", FLAGS_4_0, None, id="volume of the first release"),
-        pytest.param("", "", None, id="unreadable volume"),
-        pytest.param("", FLAGS_4_3, NEWEST, id="deleted choice"),
-        pytest.param(CHOSEN_EARLIER, FLAGS_4_3, NEWEST, id="new patch release"),
-        pytest.param(CHOSEN_EARLIER, "", EARLIER_PATCH, id="interrupted first start"),
-        pytest.param(CHOSEN_EARLIER, WITH_KHEPRI, None, id="restored older volume"),
+        pytest.param("", "no-data", NEWEST, id="empty volume"),
+        pytest.param(CHOSEN_EARLIER, None, NEWEST, id="deleted volume"),
+        pytest.param("", WITH_KHEPRI, NEWEST_4_2, id="volume of an earlier release"),
+        pytest.param("", FLAGS_4_0, "docker.io/rabbitmq:4.0-management", id="volume of the first release"),
+        pytest.param("", FLAGS_4_3, NEWEST_4_3, id="deleted choice"),
+        pytest.param("", FLAGS_4_3.replace("[", "['rabbitmq_4.4.0',"), NEWEST, id="newest series"),
+        pytest.param(CHOSEN_EARLIER, FLAGS_4_3, NEWEST_4_3, id="new patch release"),
+        pytest.param(CHOSEN_EARLIER, "", NEWEST_4_3, id="interrupted first start"),
+        pytest.param(CHOSEN_EARLIER, WITH_KHEPRI, NEWEST_4_2, id="restored older volume"),
         pytest.param("RABBITMQ_IMAGE=mirror/mq:4.2.9", None, "mirror/mq:4.2.9", id="user's image"),
         pytest.param(f"{CHOSEN_EARLIER}RABBITMQ_IMAGE=mq:4.4.1", FLAGS_4_3, "mq:4.4.1", id="user's upgrade"),
     ],
@@ -80,6 +84,12 @@ def choose_image(folder, stored: str, flags: str | None) -> str | None:
 def test_official_image_follows_the_volume(stored, flags, expected, tmp_path, monkeypatch) -> None:
     monkeypatch.delenv("RABBITMQ_IMAGE", raising=False)
     assert choose_image(tmp_path, stored, flags) == expected
+
+
+def test_volume_of_an_unknown_series_needs_the_variable(tmp_path, monkeypatch) -> None:
+    monkeypatch.delenv("RABBITMQ_IMAGE", raising=False)
+    with pytest.raises(CliError, match="Set RABBITMQ_IMAGE"):
+        choose_image(tmp_path, "", "")
 
 
 def test_image_from_the_environment_is_not_stored(tmp_path, monkeypatch) -> None:

@@ -161,7 +161,7 @@ def test_required_digests_error_lists_all_images() -> None:
     with pytest.raises(SettingsError) as refused:
         load_prod(appImage="app:1", clusterOperatorImage="")
     message = str(refused.value)
-    assert "appImage (app:1), clusterOperatorImage (empty, so the tag in its manifest is used)" in message
+    assert "appImage (app:1), clusterOperatorImage (empty, so a default tag is used)" in message
     assert "crane digest" in message, "the error does not explain how to get a digest"
     assert "redisImage" not in message
 
