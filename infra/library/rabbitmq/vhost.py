@@ -7,7 +7,7 @@ from typing import Any
 import pulumi
 
 from eco2._routing.mistakes import describe_mistakes
-from eco2._routing.versions import Version, rabbitmq_image_version
+from eco2._routing.versions import Version
 
 from ..engine.checks import check_integer, check_labels, check_name, check_strings, check_type, one_of
 from ..engine.errors import SettingsError, warn_once
@@ -99,7 +99,7 @@ class Vhost(pulumi.ComponentResource):
             bindings=list(bindings),
             policies=list(policies),
         )
-        version = _find_version(broker)
+        version = broker.version
         given, alert_backlog, _ = validated(_check_arguments, given, alert_backlog, version)
         vhost_spec = _build_vhost_spec(default_queue_type, tags)
         opts = on_cluster_of([] if broker.is_on_any_cluster else [broker], name, opts)
@@ -255,14 +255,6 @@ class Vhost(pulumi.ComponentResource):
 
     def _child_options(self, *needed: pulumi.Resource) -> pulumi.ResourceOptions:
         return pulumi.ResourceOptions(parent=self, depends_on=list(needed))
-
-
-def _find_version(broker: RabbitMQ) -> Version | None:
-    """Returns None for an existing broker, and for an image that is an Output or has no version in its tag."""
-    image = broker.cluster.images.rabbitmq
-    if isinstance(broker, ExistingRabbitMQ) or not isinstance(image, str):
-        return None
-    return rabbitmq_image_version(image)
 
 
 def _build_vhost_spec(default_queue_type: str, tags: Sequence[str]) -> dict[str, Any]:
