@@ -5,10 +5,9 @@ import shutil
 from collections.abc import Callable, Iterator
 
 import pytest
-from eco2 import Cluster
 
 from eco2._base.processes import run
-from infra.library.rabbitmq.versions import NEWEST_IMAGE, NEWEST_SERIES
+from infra.library.rabbitmq.versions import NEWEST_IMAGE, choose_image
 from tests.common import manual
 from tests.common.clients import ROOT, wait_for
 from tests.common.releases import LAST_RELEASE
@@ -70,7 +69,7 @@ def test_readme_commands_print_the_answer_that_it_shows(shell: Shell) -> None:
     assert session[scan_photo].removesuffix("…\n") in shell(scan_photo)
     limits = shell("docker inspect --format='{{index .HostConfig.LogConfig.Config \"max-size\"}}' $(docker ps -aq)")
     assert set(limits.splitlines()) == {"10m"}
-    assert read_broker_series(shell) == NEWEST_SERIES
+    assert NEWEST_IMAGE in shell("docker compose config --images")
 
     shell(stop)
     assert not shell("docker ps --all --quiet")
@@ -80,15 +79,17 @@ def test_readme_commands_print_the_answer_that_it_shows(shell: Shell) -> None:
 @pytest.mark.long
 @pytest.mark.usefixtures("prebuilt_image")
 def test_broker_keeps_its_series_until_its_volume_is_deleted(shell: Shell) -> None:
-    shell(f"RABBITMQ_IMAGE={Cluster().images.rabbitmq} {WITHOUT_BUILD}")
+    shell(f"RABBITMQ_IMAGE={choose_image([(4, 2)])} {WITHOUT_BUILD}")
     older = read_broker_series(shell)
     shell(WITHOUT_BUILD)
     assert read_broker_series(shell) == older
 
     shell(f"make stop DATA=delete; {WITHOUT_BUILD}")
-    assert read_broker_series(shell) == NEWEST_SERIES
-    shell(f"sed -i /RABBITMQ_IMAGE/d .env; {WITHOUT_BUILD}")
+    newer = read_broker_series(shell)
+    assert newer != older
     assert NEWEST_IMAGE in shell("docker compose config --images")
+    shell(f"sed -i /RABBITMQ_IMAGE/d .env; {WITHOUT_BUILD}")
+    assert f"rabbitmq:{newer}." in shell("docker compose config --images")
 
 
 @pytest.mark.long
@@ -193,6 +194,8 @@ def test_upgrade_keeps_volume_data(docker: Docker, shell: Shell) -> None:
     # This Docker has only today's images, and the wheels of today's lock file.
     for name, tag in read_official_images(LAST_RELEASE.root).items():
         shell(f"docker tag {read_official_images(ROOT)[name]} {tag}")
+    # The last release gives a new volume this image.
+    shell(f"docker tag {NEWEST_IMAGE} rabbitmq:4.3.8-management")
     shell("git checkout HEAD -- app/requirements.lock; chmod -R a+rX .")
     shell("MODEL=stand-in make run")
     redis = "docker compose exec -T redis sh -c 'REDISCLI_AUTH=$REDIS_PASSWORD redis-cli {}'"

@@ -203,7 +203,7 @@ class TestProject:
 
     @pytest.mark.long
     def test_render_asks_for_the_programs_secret(self, shop: Repository) -> None:
-        shop.shell("eco2 render --out rendered")
+        shop.shell("eco2 render --set rabbitmqImage=rabbitmq:4.4.2 --out rendered")
         assert "SHOP_API_KEY=" in (shop.folder / "rendered" / "secrets.env.example").read_text()
 
     @pytest.mark.long

@@ -158,7 +158,7 @@ def test_init_does_not_overwrite_existing_project(package: Package) -> None:
 @pytest.mark.long
 def test_package_installs_from_git_url(tmp_path: Path) -> None:
     package = Package(tmp_path, f"eco2-async @ git+file://{ROOT}")
-    package.run_shell("eco2 render --out objects")
+    package.run_shell("eco2 render --set rabbitmqImage=rabbitmq:4.4.2 --out objects")
     assert len(list((package.folder / "objects").rglob("*.yaml"))) > 300
     package.run_shell("eco2 check objects")
     assert "eco2-async[aws]" in package.run_shell("eco2 preview --stack prod 2>&1", check=False).stdout
@@ -258,7 +258,9 @@ def test_django_project_passes_policies_and_renders_without_secrets(package: Pac
     assert "eco2:job:Job shop-migrate create" in plan
     assert "eco2@v1.0.0" in plan
     assert "[mandatory]" not in plan
-    package.run_shell("eco2 render --set image=registry.example/site:7 --out objects", "site")
+    package.run_shell(
+        "eco2 render --set rabbitmqImage=rabbitmq:4.4.2 --set image=registry.example/site:7 --out objects", "site"
+    )
     script = (package.folder / "site" / "objects" / "create-secrets.sh").read_text()
     assert 'postgresql://app:"$GENERATED_DB_DB_PASSWORD"@db-rw.db.svc' in script
     assert not re.search("[0-9a-f]{32}|from-secrets-env", script)
@@ -267,7 +269,9 @@ def test_django_project_passes_policies_and_renders_without_secrets(package: Pac
 @pytest.mark.long
 def test_celery_project_renders_with_image_and_without_secrets(package: Package) -> None:
     package.run_shell("eco2 init mill --example celery")
-    package.run_shell("eco2 render --set image=registry.example/mill:7 --out objects", "mill")
+    package.run_shell(
+        "eco2 render --set rabbitmqImage=rabbitmq:4.4.2 --set image=registry.example/mill:7 --out objects", "mill"
+    )
     assert "worker-default" in package.run_shell("grep -rl registry.example/mill:7 objects", "mill").stdout
     script = (package.folder / "mill" / "objects" / "create-secrets.sh").read_text()
     assert 'amqp://shop.shop-beat:"$GENERATED_SHOP_SHOP_BEAT_PASSWORD"@' in script

@@ -96,5 +96,6 @@ def test_route_may_be_completed_elsewhere_in_the_program(stack: OfflineStack, ca
 @pytest.mark.long
 def test_render_refuses_a_mistake(tmp_path: Path) -> None:
     project = create_small_project(tmp_path, WITHOUT_TOPIC)
-    assert "literally order.*" in project.shell("eco2 render --out manifests", fails=True)
+    error = project.shell("eco2 render --set rabbitmqImage=rabbitmq:4.4.2 --out manifests", fails=True)
+    assert "literally order.*" in error
     assert not (project.folder / "manifests").exists()

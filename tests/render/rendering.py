@@ -21,8 +21,11 @@ def newest_versions() -> list[str]:
 
 
 def render(stack: str, out: Path, *settings: str) -> subprocess.CompletedProcess[str]:
-    """Renders prod with the versions that setup chooses, and dev with the defaults, which older stacks have."""
-    if stack == "prod":
-        settings = (*newest_versions(), *settings)
+    """Renders prod with the versions that setup chooses, and dev with those of an older stack."""
+    versions = newest_versions() if stack == "prod" else ["rabbitmqImage=rabbitmq:4.2.9-management"]
+    return render_with_settings(stack, out, *versions, *settings)
+
+
+def render_with_settings(stack: str, out: Path, *settings: str) -> subprocess.CompletedProcess[str]:
     command = ["make", "--no-print-directory", "render", f"STACK={stack}", f"OUT={out}", f"SET={' '.join(settings)}"]
     return subprocess.run(command, cwd=get_pristine_checkout(), capture_output=True, text=True, check=False)

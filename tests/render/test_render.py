@@ -8,7 +8,7 @@ import pytest
 from eco2._cli.setup.releases import NEWEST_TOPOLOGY_OPERATOR
 from infra.library.rabbitmq.versions import NEWEST_IMAGE
 from tests.render.checkers import files, objects
-from tests.render.rendering import render
+from tests.render.rendering import render, render_with_settings
 
 WAVE = "argocd.argoproj.io/sync-wave"
 
@@ -31,6 +31,15 @@ def test_rendered_load_balancer_is_removed_only_on_request(tmp_path: Path) -> No
     assert "To keep the load balancer" in render("dev", tmp_path).stderr
     assert contents(tmp_path) == before
     assert render("dev", tmp_path, "apiServiceType=ClusterIP").returncode == 0
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("stack", ["dev", "prod"])
+def test_rendered_broker_keeps_its_series_without_the_setting(stack: str, tmp_path: Path) -> None:
+    assert render(stack, tmp_path, f"rabbitmqImage=rabbitmq:4.3.8-management@sha256:{'1' * 64}").returncode == 0
+    assert render_with_settings(stack, tmp_path).returncode == 0
+    [broker] = tmp_path.rglob("rabbitmqcluster.*")
+    assert "image: rabbitmq:4.3.9-management" in broker.read_text()
 
 
 def test_each_file_has_one_object_in_its_wave_folder(tree: Path) -> None:

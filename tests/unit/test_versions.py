@@ -9,7 +9,7 @@ import yaml
 from app.api.version import VERSION
 from eco2._routing.versions import format_version
 from infra.library.engine.versions import OLDEST_PULUMI, RECOMMENDED_PULUMI
-from infra.library.rabbitmq.versions import NEWEST_IMAGE
+from infra.library.rabbitmq.versions import NEWEST_IMAGE, NEWEST_RELEASES, choose_image
 from lab.builder import debian
 from lab.builder.images import POSTGRES_PROGRAMS, RABBITMQ, SEAWEEDFS, TRAEFIK_PACKAGE
 from lab.builder.tools import required_version
@@ -30,7 +30,8 @@ def find_version(pattern: str, file: str) -> str:
 
 
 def default_version(key: str) -> str:
-    return str(re.findall(r"\d+(?:\.\d+)+", CONFIG[key]["default"])[0])
+    default = NEWEST_IMAGE if key == "rabbitmqImage" else CONFIG[key]["default"]
+    return str(re.findall(r"\d+(?:\.\d+)+", default)[0])
 
 
 def go_module_version(module: str, folder: str = "tools") -> str:
@@ -92,8 +93,13 @@ def test_versions_table_matches_defaults_and_lab() -> None:
     assert {row[0]: (row[1], row[2]) for row in rows} == expected
 
 
-def test_versions_page_names_the_image_that_setup_chooses() -> None:
-    assert f"`{NEWEST_IMAGE}`" in (ROOT / "docs" / "reference" / "versions.md").read_text()
+@pytest.mark.parametrize("release", NEWEST_RELEASES.values(), ids=format_version)
+def test_versions_page_names_the_image_of_each_series(release: tuple[int, ...]) -> None:
+    assert f"`{choose_image([release])}`" in (ROOT / "docs" / "reference" / "versions.md").read_text()
+
+
+def test_compose_default_fits_volumes_without_a_stored_image() -> None:
+    assert find_version(r"\{RABBITMQ_IMAGE:-(\S+)\}", "compose.yaml") == choose_image([(4, 2)])
 
 
 def test_requirements_table_matches_the_code() -> None:
@@ -108,7 +114,6 @@ def test_requirements_table_matches_the_code() -> None:
 @pytest.mark.parametrize(
     ("variable", "key"),
     [
-        ("RABBITMQ_IMAGE", "rabbitmqImage"),
         ("REDIS_IMAGE", "redisImage"),
         ("POSTGRES_IMAGE", "postgresImage"),
         ("ENVOY_IMAGE", "gatewayImage"),

@@ -28,7 +28,8 @@ def plain_app(**arguments: Any) -> eco2.CeleryApp:
 
 
 def cluster(call: Call, ca: str) -> None:
-    images = {name: f"zz.example/{image or 'operator:1'}" for name, image in vars(eco2.Images()).items()}
+    defaults = vars(eco2.Images(rabbitmq="rabbitmq:4.2.9"))
+    images = {name: f"zz.example/{image or 'operator:1'}" for name, image in defaults.items()}
     names = "storage_class priority_class node_domain webhook_namespace keda_namespace prometheus_namespace"
     described = call(
         eco2.Cluster,

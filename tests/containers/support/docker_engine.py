@@ -24,7 +24,7 @@ from eco2._base.cache import Cache, content_hash
 from eco2._base.paths import get_cache_root
 from eco2._base.processes import run
 from eco2._cli.containers import podman
-from infra.library.rabbitmq.versions import NEWEST_IMAGE
+from infra.library.rabbitmq.versions import NEWEST_IMAGE, choose_image
 from lab import packages
 from lab.builder.images import APPLICATION, NEXT_BROKER, ImageBuilder, select_images
 from lab.builder.tools import ToolBuilder
@@ -32,6 +32,8 @@ from tests.common import docker_compose
 from tests.common.cleanup import DOCKER_CGROUP, remove_cgroups
 from tests.common.clients import ROOT, wait_for
 
+_IMAGE_4_3 = choose_image([(4, 3)])
+"""`make run` asks for this image from its second run on, if the lab's stand-in for the newest one runs 4.3."""
 USER = 65534
 """The UID of the user nobody."""
 SOCKET_GROUP = 65533
@@ -130,7 +132,7 @@ class Docker:
         self.run_shell(_CHOOSE_RUNC)
         # Debian 12's rootless Podman would otherwise store a full copy of each layer.
         variables = f"XDG_RUNTIME_DIR=/run/user/{USER} STORAGE_DRIVER=overlay PIP_NO_INDEX=1 PIP_FIND_LINKS=~/wheels"
-        for image in ("python:3.13", "python:3.13-slim", *read_official_images(ROOT).values()):
+        for image in ("python:3.13", "python:3.13-slim", *read_official_images(ROOT).values(), _IMAGE_4_3):
             move = f"podman tag localhost/{image} docker.io/{image}; podman rmi localhost/{image}"
             self.run_shell(f"export {variables}; docker save {image} | podman load; {move}")
         return f"export {variables} PATH=/usr/bin:/usr/sbin"
@@ -244,6 +246,7 @@ def _load_images(docker: Docker) -> None:
         for name, tag in tags.items():
             docker.as_root("load", stdin=images.wait_for_archive(name))
             docker.as_root("tag", images.reference(name), tag)
+    docker.as_root("tag", NEWEST_IMAGE, _IMAGE_4_3)
     wheels = {file.name: file for lock in (ROOT / "app").rglob("requirements.lock") for file in _wheels(cache, lock)}
     _build(docker, "python:3.13", "FROM builder\nCOPY . /wheels\nENV PIP_NO_INDEX=1 PIP_FIND_LINKS=/wheels", wheels)
     _build_postgres(docker, read_official_images(ROOT)["postgres"])

@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import NamedTuple
 
 import httpx
-from eco2 import Cluster
 
 from eco2._base.paths import Checkout
 from eco2._base.processes import run
@@ -18,6 +17,7 @@ from eco2._cli.containers.compose import Compose
 from eco2._cli.containers.engine import find_engine
 from eco2._cli.containers.podman import PodmanCompose
 from eco2._cli.containers.variables import STAND_IN
+from infra.library.rabbitmq.versions import NEWEST_IMAGE
 from lab.clients.apis import open_management_client
 from tests.common.clients import ROOT, wait_for
 from tests.containers.support.application import free_ports, instance_name
@@ -64,4 +64,4 @@ def prepare_image(compose: Compose) -> str:
     if isinstance(compose, PodmanCompose) and "RABBITMQ_IMAGE" not in os.environ:
         compose.environment["MODEL"] = STAND_IN
         compose.load_images()
-    return compose.variables.get("RABBITMQ_IMAGE", Cluster().images.rabbitmq)
+    return compose.variables.get("RABBITMQ_IMAGE", NEWEST_IMAGE)
