@@ -1,6 +1,6 @@
 """Writes the broker's image into the stack's file, so that setup can pin it and offline previews know its series."""
 
-from collections.abc import Sequence
+from dataclasses import replace
 
 from eco2._base.paths import Checkout
 from eco2._cli.findings import Finding, failed_finding, warning_finding
@@ -50,7 +50,8 @@ def _plan_patch(plan: SetupPlan, cluster: ClusterClient) -> list[Finding]:
 
 def _plan_first_image(plan: SetupPlan, cluster: ClusterClient) -> list[Finding]:
     stack = plan.stack
-    if not (addresses := _list_declared_brokers(stack)):
+    addresses = _list_declared_brokers(stack)
+    if addresses == []:
         return []
     if version_mismatch_warning(Checkout.locate_current(), stack.folder):
         return [warning_finding(_SUBJECT, "The project requires another version of Eco², so setup chooses no image.")]
@@ -59,7 +60,7 @@ def _plan_first_image(plan: SetupPlan, cluster: ClusterClient) -> list[Finding]:
     except ClusterError as error:
         return [_unknown_series_finding(f"Setup cannot tell whether the cluster has data of a broker. {error}")]
     if unknown := sorted(str(broker) for broker in brokers if not broker.version):
-        return [_unknown_series_finding(f"Setup cannot tell which series wrote the data of {', '.join(unknown)}.")]
+        return [_unknown_series_finding(f"Setup cannot tell the series from the data of {', '.join(unknown)}.")]
     if not (image := choose_image([broker.version for broker in brokers])):
         text = f"The brokers run different series, so {BROKER_IMAGE} stays unset and each broker keeps its own."
         return [warning_finding(_SUBJECT, text)]
@@ -73,8 +74,13 @@ def _unknown_series_finding(text: str) -> Finding:
     return failed_finding(_SUBJECT, f"{text} {remedy}")
 
 
-def _list_declared_brokers(stack: Stack) -> list[_Address]:
-    """Returns the brokers to which the setting would apply. An offline run gives those the newest image."""
+def _list_declared_brokers(stack: Stack) -> list[_Address] | None:
+    """Returns the brokers to which the setting would apply, or None if the program fails offline.
+
+    An offline run gives those brokers the newest image.
+    """
+    if stack.declarations.error and not stack.is_eco2:
+        return None
     own: list[_Address] = [(RABBITMQ, CLUSTER)] if stack.is_eco2 and not stack.has_setting("rabbitmqExisting") else []
     declared = stack.declarations
     brokers = [] if declared.error else declared.list_objects(RABBITMQ_CLUSTER)
@@ -85,11 +91,18 @@ def _list_declared_brokers(stack: Stack) -> list[_Address]:
     ]
 
 
-def _find_earlier_brokers(stack: Stack, cluster: ClusterClient, addresses: Sequence[_Address]) -> list[KnownBroker]:
+def _find_earlier_brokers(stack: Stack, cluster: ClusterClient, addresses: list[_Address] | None) -> list[KnownBroker]:
     """An empty state does not prove that there is no data: volumes are retained, and rendered files have no state."""
     deployed = list_state_brokers(stack.resources)
+    if addresses is None:
+        # Any broker of the cluster may be this stack's or another's, so none of them tells the series.
+        return deployed or [replace(broker, image="") for broker in _list_live_brokers(cluster)]
     if not (missing := [address for address in addresses if not any(broker.is_at(*address) for broker in deployed)]):
         return deployed
-    kinds = ("rabbitmqclusters.rabbitmq.com", "persistentvolumeclaims", "persistentvolumes")
-    live = list_cluster_brokers(*map(cluster.items, kinds))
+    live = _list_live_brokers(cluster)
     return deployed + [broker for broker in live if any(broker.is_at(*address) for address in missing)]
+
+
+def _list_live_brokers(cluster: ClusterClient) -> list[KnownBroker]:
+    kinds = ("rabbitmqclusters.rabbitmq.com", "persistentvolumeclaims", "persistentvolumes")
+    return list_cluster_brokers(*map(cluster.items, kinds))

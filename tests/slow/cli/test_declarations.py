@@ -43,7 +43,7 @@ VARIANTS = {
 }
 BROKEN = ("CeleryApp(", "raise KeyError('region')")
 MANIFESTS = [CLUSTER, TOPOLOGY, POSTGRES]
-IMAGES = {"rabbitmq", "nginx", "postgresCluster", "clusterOperator", "topologyOperator", "postgresOperator"}
+IMAGES = {"nginx", "postgresCluster", "clusterOperator", "topologyOperator", "postgresOperator"}
 SETUP = "--stack dev --yes --registry registry.example/me"
 ANSWERS = {
     "logs --stack dev": "has no processes",
@@ -108,7 +108,8 @@ def test_dry_run_needs_no_installed_requirements(user: User, folder: Path, capsy
 def test_program_that_fails_with_placeholders_gets_every_manifest_and_image(user: User, folder: Path, capsys) -> None:
     write_program(folder, {MAIN: f"import os\nos.environ['UNSET_RELEASE_TAG']\n{SHIPPED}"})
     assert user.setup(SETUP) == 0
-    assert {f"{key}Sha256" for key in MANIFESTS} | {f"{name}Image" for name in IMAGES} <= user.config().keys()
+    images = {f"{name}Image" for name in (*IMAGES, "rabbitmq")}
+    assert {f"{key}Sha256" for key in MANIFESTS} | images <= user.config().keys()
     assert re.search(r"warning program: Some checks are skipped.*__main__.py:2: KeyError", capsys.readouterr().out)
     assert len(pin("dev", folder)) == 4
 

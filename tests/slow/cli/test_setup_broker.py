@@ -93,7 +93,7 @@ def test_brokers_of_different_series_get_no_common_image(stack: Stacks) -> None:
 )
 def test_data_of_an_unknown_series_gets_no_image(stack: Stacks, objects: dict[str, list[Object]]) -> None:
     text = outcome(stack(), clusters.kind().with_objects(**objects))
-    assert text.startswith("Setup cannot tell which series wrote the data of rabbitmq/eco2-rabbitmq")
+    assert text.startswith("Setup cannot tell the series from the data of rabbitmq/eco2-rabbitmq")
 
 
 def test_broker_of_another_name_is_no_obstacle(stack: Stacks) -> None:

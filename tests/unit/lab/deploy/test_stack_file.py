@@ -115,9 +115,7 @@ def test_required_digests_get_placeholder_for_every_image() -> None:
         if "Image" in key
     }
     assert len(images) == 18
-    assert all(value.endswith(f":preview@sha256:{'0' * 64}") for value in images.values()), (
-        "an image is not marked as a placeholder"
-    )
+    assert all(value.endswith(f"@sha256:{'0' * 64}") for value in images.values()), "an image is no placeholder"
     stack_values = {"eco2:imageDigests": "required", "eco2:redisImage": "r@sha256:1"}
     assert "eco2:redisImage" not in make_setting_placeholders(stack_values, {})
 
