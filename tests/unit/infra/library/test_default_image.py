@@ -115,7 +115,7 @@ def test_live_broker_of_another_series_stops_the_update(choose: Choose) -> None:
 def test_volumes_without_a_broker_stop_the_update(choose: Choose) -> None:
     assert SETTING in check(choose(), persistentvolumeclaims=[{"metadata": CLAIM}])
     assert SETTING in check(choose(), persistentvolumes=[{"spec": {"claimRef": CLAIM}}])
-    others = [{"spec": {}}, {"spec": {"claimRef": CLAIM | {"namespace": "blog"}}}]
+    others: list[Object] = [{"spec": {}}, {"spec": {"claimRef": CLAIM | {"namespace": "blog"}}}]
     assert not check(choose(), persistentvolumes=others)
 
 
