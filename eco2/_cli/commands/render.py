@@ -1,7 +1,8 @@
 """Write a stack's Kubernetes objects as YAML, without a cluster.
 
 The output contains no secrets, and includes scripts that create the Secrets and apply the files in order. A later run
-deletes the generated files that are no longer needed, and keeps your own files.
+deletes the generated files that are no longer needed, and keeps your own files. The first run needs the setting
+rabbitmqImage, which `eco2 setup` writes.
 """
 
 from argparse import ArgumentParser, Namespace
