@@ -60,7 +60,7 @@ def as_tuple(name: str, values: Sequence[pulumi.Input[str]]) -> tuple[pulumi.Inp
 
 @when_known
 def check_image(name: str, image: str) -> None:
-    """Requires a fixed tag or a digest. An empty string is valid: it selects the image in the operator's manifest."""
+    """Requires a fixed tag or a digest. An empty string is valid: it selects a default image."""
     if image and "@" not in image and image.rpartition("/")[2].partition(":")[2] in ("", "latest"):
         raise SettingsError(
             f"{name} {image!r} needs a tag other than latest, or a digest: otherwise nodes can run different versions, "

@@ -7,7 +7,7 @@ from typing import Any
 import pulumi
 
 from eco2._routing.mistakes import describe_mistakes
-from eco2._routing.versions import Version, rabbitmq_image_version
+from eco2._routing.versions import Version
 
 from ..engine.checks import check_integer, check_name, check_type
 from ..engine.errors import SettingsError, warn_once
@@ -105,7 +105,7 @@ class Vhost(pulumi.ComponentResource):
             bindings=list(bindings),
             policies=list(policies),
         )
-        version = _find_version(broker)
+        version = broker.version
         given, alert_backlog, _ = validated(_check_arguments, given, alert_backlog, version)
         self._definitions = add_unrouted_queues(expand_queues(given, version))
         creates_vhost = create_vhost and given.vhost != "/"
@@ -292,14 +292,6 @@ class Vhost(pulumi.ComponentResource):
 
     def _child_options(self, *needed: pulumi.Resource) -> pulumi.ResourceOptions:
         return pulumi.ResourceOptions(parent=self, depends_on=list(needed))
-
-
-def _find_version(broker: RabbitMQ) -> Version | None:
-    """Returns None for an existing broker, and for an image that is an Output or has no version in its tag."""
-    image = broker.cluster.images.rabbitmq
-    if isinstance(broker, ExistingRabbitMQ) or not isinstance(image, str):
-        return None
-    return rabbitmq_image_version(image)
 
 
 def _report_file(name: str, path: str | Path, file: ImportedFile, accept: Sequence[str]) -> None:
