@@ -20,6 +20,7 @@ from .library.monitoring.installation import Monitoring
 from .library.monitoring.receivers import AlertReceivers
 from .library.postgres.backups import Backups, Bucket, Restore
 from .library.postgres.component import PostgreSQL
+from .library.protection.lifting import watch_for_removals
 from .library.rabbitmq.clients import VhostClient
 from .library.rabbitmq.component import RabbitMQ
 from .library.rabbitmq.definitions import Binding, Exchange, Policy, Queue
@@ -29,6 +30,7 @@ from .library.stores.component import Redis
 
 # A program may read its image as soon as it has imported the components.
 keep_running_images()
+watch_for_removals()
 
 __all__ = [
     "AlertReceivers",

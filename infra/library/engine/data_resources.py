@@ -1,5 +1,6 @@
 """Recognises the resources that hold data, in a plan or state of any release."""
 
+import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -7,6 +8,8 @@ from .resource_types import SECRET, STATEFUL_SET
 
 GENERATED_SECRET = "generated-secret"
 """The component label of the Secrets for an app's ``generated_secrets``."""
+MESSAGE_HOLDER = re.compile(r"kubernetes:rabbitmq\.com/\w+:(Queue|Vhost|RabbitmqCluster)")
+"""Matches the types whose deletion deletes messages."""
 
 _KUBERNETES_KINDS: Mapping[str, tuple[str, ...]] = {
     "core": ("Namespace", "PersistentVolumeClaim"),

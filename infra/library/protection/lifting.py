@@ -12,15 +12,18 @@ import pulumi
 
 from ..engine.errors import SettingsError, warn_once
 from ..engine.inputs import merge_maps
-from ..engine.program import current_program
+from ..engine.program import current_program, has_engine
 from ..engine.state import run_before_deletions
-from .removals import Declarations, warn_of_protected_removals
-from .subjects import GUIDE, SETTING, Subject
-
-UNPROTECTED = "eco2.dev/unprotected"
-"""The annotation or tag that tells the policy pack which entry has lifted a resource's protection."""
+from .removals import Declarations, check_removals
+from .subjects import GUIDE, SETTING, UNPROTECTED, Subject
 
 _Result = pulumi.ResourceTransformationResult | None
+
+
+def watch_for_removals() -> None:
+    """Checks for dropped resources, even if the program has dropped its last component."""
+    if has_engine():
+        _current_entries()
 
 
 def allow_unprotecting_whole_stack() -> None:
@@ -85,7 +88,7 @@ class _Entries:
                 f"{SETTING} names {', '.join(unused)}, but the program protects nothing of that name. Correct the "
                 f"name, or remove it from the setting. See {GUIDE}."
             )
-        await warn_of_protected_removals(self._declarations)
+        await check_removals(self._declarations)
 
 
 def _current_entries() -> _Entries:

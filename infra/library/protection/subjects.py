@@ -7,6 +7,8 @@ from typing import NamedTuple
 SETTING = "eco2:unprotect"
 GUIDE = "docs/how-to/change-a-stack.md#delete-data-on-purpose"
 QUEUE = "queue"
+UNPROTECTED = "eco2.dev/unprotected"
+"""The annotation or tag that tells the policy pack which entry has lifted a resource's protection."""
 
 _HELPER = re.compile(r"(?:dlq|archive|retry|to)\.(.+)")
 """Matches the queues and exchanges that serve one queue."""

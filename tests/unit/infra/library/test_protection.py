@@ -5,7 +5,7 @@ import pytest
 from eco2 import CeleryApp, Exchange, PostgreSQL, Queue, RabbitMQ, Redis, SharedVolume, Vhost, Worker
 
 from infra.library.engine.errors import SettingsError
-from infra.library.protection.lifting import UNPROTECTED
+from infra.library.protection.subjects import UNPROTECTED
 from tests.common.recording import Recording, record
 from tests.common.stacks import PINNED
 
