@@ -6,7 +6,7 @@ on:
   workflow_dispatch:
     inputs:
       allow-data-loss:
-        description: Accept the loss of data that the last run has reported
+        description: Accept the loss of data in dev and prod, including the messages in deleted queues
         type: boolean
         default: false
 

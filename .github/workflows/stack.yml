@@ -21,7 +21,7 @@ on:
         type: string
         default: ""
       allow-data-loss:
-        description: Accept a loss of data, even if the merged pull request lacks the label allow-data-loss
+        description: Accept any loss of data. The merged pull request's label allow-data-loss deletes only empty queues.
         type: boolean
         default: false
     outputs:
@@ -99,7 +99,8 @@ jobs:
       - id: eco2
         env:
           IMAGE: ${{ inputs.image }}
-          ALLOW_DATA_LOSS: ${{ inputs.allow-data-loss || steps.label.outputs.allow-data-loss == 'true' }}
+          ALLOW_DATA_LOSS: ${{ inputs.allow-data-loss }}
+          LABELLED: ${{ steps.label.outputs.allow-data-loss }}
         run: |
           case "$COMMAND" in
             deploy) options=(--yes) ;;
@@ -108,7 +109,13 @@ jobs:
             *) echo "error: unknown command $COMMAND" >&2; exit 2 ;;
           esac
           [ -z "$IMAGE" ] || options+=(--image "$IMAGE")
-          [ "$ALLOW_DATA_LOSS" != true ] || options+=(--allow-data-loss)
+          if [ "$ALLOW_DATA_LOSS" = true ]; then
+            options+=(--allow-data-loss)
+          elif [ "$LABELLED" = true ]; then
+            options+=(--allow-data-loss)
+            # A preview's role may not count messages, so only the deployment checks the queues.
+            [ "$COMMAND" != deploy ] || options+=(--require-empty-queues)
+          fi
           eco2 deploy --stack "$STACK" "${options[@]}" 2>&1 | tee "$RUNNER_TEMP/output.txt"
       - id: released
         if: inputs.command == 'deploy'

@@ -110,7 +110,12 @@ class Message:
     @property
     def is_about_protection(self) -> bool:
         """Whether the engine refuses to delete or replace a protected resource."""
-        return any(phrase in self.text.lower() for phrase in ("because it is protected", "marked for protection"))
+        return self.is_about_protected_deletion or "marked for protection" in self.text.lower()
+
+    @property
+    def is_about_protected_deletion(self) -> bool:
+        """The engine gets this far only after the whole program has run."""
+        return "because it is protected" in self.text.lower()
 
 
 @dataclass

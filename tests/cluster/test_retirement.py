@@ -19,6 +19,7 @@ pytestmark = pytest.mark.long
 
 REJECTION = {"count": 1, "ackmode": "reject_requeue_false", "encoding": "auto"}
 CONSUMPTION = {"count": 10, "ackmode": "ack_requeue_false", "encoding": "auto"}
+AS_WORKFLOW = "eco2 deploy --allow-data-loss --require-empty-queues"
 
 
 @pytest.fixture(scope="module")
@@ -66,6 +67,15 @@ def test_rename_is_refused(project: Project, management: httpx.Client, command: 
     assert list_queues(management) == {"invoices", "dlq.invoices"}
 
 
+def test_refusal_prints_a_command_that_counts_the_messages(project: Project, management: httpx.Client) -> None:
+    rename(project, "invoices", "bills")
+    [command] = set(re.findall(r"eco2 deploy --stack .*", project.run("! pulumi up --yes")))
+    report = project.run(f"! {command}")
+    rename(project, "bills", "invoices")
+
+    assert re.search(r" dlq.invoices: 1 .*\n +invoices: 2 ", report), report
+
+
 def test_deploy_counts_the_messages_of_an_unprotected_queue(project: Project, management: httpx.Client) -> None:
     project.run("pulumi config set eco2:unprotect invoices")
     project.run("pulumi up --yes")
@@ -77,11 +87,16 @@ def test_deploy_counts_the_messages_of_an_unprotected_queue(project: Project, ma
     assert re.search(r" dlq.invoices: 1 .*\n +invoices: 2 ", refusal), refusal
 
 
+def test_workflow_keeps_a_queue_with_messages(project: Project, management: httpx.Client) -> None:
+    assert "may delete messages, so nothing was deployed" in project.run(f"! {AS_WORKFLOW}")
+    assert list_queues(management) == {"invoices", "dlq.invoices"}
+
+
 def test_emptied_queue_is_deleted_with_its_helpers(project: Project, management: httpx.Client) -> None:
     project.run("eco2 dead-letters retry --queue invoices --yes")
     assert len(management.post("/api/queues/shop/invoices/get", json=CONSUMPTION).json()) == 3
 
-    output = project.run("eco2 deploy --allow-data-loss")
+    output = project.run(AS_WORKFLOW)
 
     assert re.search(r" dlq.invoices: 0\n +invoices: 0\n", output), output
     assert list_queues(management) == {"bills", "dlq.bills"}

@@ -11,7 +11,7 @@ from kombu import Connection, Exchange
 from kombu import Queue as CeleryQueue
 from kombu.transport import native_delayed_delivery as delays
 
-from eco2._cli.release.deleted_messages import describe_deleted_messages
+from eco2._cli.release.deleted_messages import DeletedMessages, count_deleted_messages
 from eco2._engine.events import Events, Step
 from eco2._engine.kubectl import ClusterClient
 from tests.common.clients import wait_for
@@ -51,6 +51,9 @@ class Shop(ClusterClient):
             self.channel.basic_publish_confirm(amqp.Message("42"), exchange, key)
 
     def describe_deletion(self, kind: str, *names: str) -> list[str]:
+        return self.count_deletion(kind, *names).lines
+
+    def count_deletion(self, kind: str, *names: str) -> DeletedMessages:
         location = {"vhost": self.vhost.vhost, "rabbitmqClusterReference": {"name": "mq"}}
         resources = [
             {
@@ -62,7 +65,7 @@ class Shop(ClusterClient):
         ]
         steps = {item["urn"]: Step(operation="delete", urn=item["urn"], type=item["type"]) for item in resources}
         stack = SimpleNamespace(resources=resources, clusters=SimpleNamespace(of_provider=lambda _: self))
-        return describe_deleted_messages(stack, Events(steps=steps))
+        return count_deleted_messages(stack, Events(steps=steps))
 
 
 @pytest.fixture
@@ -113,7 +116,9 @@ def test_tasks_in_celerys_delay_queues_are_reported(shop: Shop) -> None:
     reports = CeleryQueue("reports", Exchange("celery.tasks", type="topic"), "reports")
     reports(shop.channel).declare()
     delays.bind_queue_to_native_delayed_delivery_exchange(shop.connection, reports)
+    assert not shop.count_deletion("Queue", "reports").may_exist
     shop.publish("celery_delayed_27", 3, delays.calculate_routing_key(3600, "reports"))
+    assert shop.count_deletion("Queue", "reports").may_exist
     assert shop.describe_deletion("Queue", "reports")[1:] == [
         "  reports: 0",
         "  These shared delay queues stay, but their messages may be for a deleted queue:",

@@ -120,9 +120,18 @@ def test_failure_is_in_the_summary_and_stops_the_later_jobs(run, failing, headin
     assert heading in last.summary
 
 
-@pytest.mark.parametrize(("context", "has_label"), [({}, True), ({"inputs.allow-data-loss": True}, False)])
-def test_label_or_manual_start_accepts_data_loss(run, context, has_label):
-    _, calls = run("deploy.yml", ON_MAIN | context, has_label=has_label)
+def test_label_deletes_only_empty_queues(run):
+    _, calls = run("deploy.yml", ON_MAIN, has_label=True)
+    assert calls == [
+        "deploy --stack dev --yes --allow-data-loss --require-empty-queues",
+        f"deploy --stack prod --dry-run --image {IMAGE} --allow-data-loss",
+        f"deploy --stack prod --yes --image {IMAGE} --allow-data-loss --require-empty-queues",
+    ]
+
+
+@pytest.mark.parametrize("has_label", [True, False])
+def test_manual_run_accepts_the_loss_of_messages(run, has_label):
+    _, calls = run("deploy.yml", ON_MAIN | {"inputs.allow-data-loss": True}, has_label=has_label)
     assert [call.endswith(" --allow-data-loss") for call in calls] == [True] * 3
 
 

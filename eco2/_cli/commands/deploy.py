@@ -6,7 +6,8 @@ terminal. It reuses the image if no file that the Dockerfile copies has changed.
 name into the stack's file. If `eco2 up` has deployed the stack from this folder, the command updates that lab.
 
 An update that loses data needs `--allow-data-loss`. If it would delete a queue, the report shows how many messages the
-queue holds.
+queue holds. With `--require-empty-queues`, the command stops unless each count is known to be zero. It then applies all
+other changes, and counts again before it deletes anything.
 
 The update stops with the pod's error if a new pod keeps crashing, cannot pull its image, or finds no node. After an
 interruption, run the command again, or roll back.
@@ -26,6 +27,9 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_release_options(parser)
     parser.add_argument("--skip-policies", action="store_true", help="do not check the policies in policies/")
     parser.add_argument("--allow-data-loss", action="store_true", help="accept the loss of data that the report lists")
+    parser.add_argument(
+        "--require-empty-queues", action="store_true", help="delete only empty queues, even with --allow-data-loss"
+    )
     parser.add_argument("--dry-run", action="store_true", help="only report the changes, and push no image")
     source = parser.add_mutually_exclusive_group()
     source.add_argument("--image", help="release this image of the app instead of building it")
@@ -42,6 +46,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(checkout: Checkout, arguments: Namespace) -> None:
     from eco2._cli.release import images
     from eco2._cli.release.deploy import check_drift, deploy
+    from eco2._cli.release.releases import find_current_release
     from eco2._cli.release.steps import open_for_release
     from eco2._cli.selection import choose_stack, choose_stack_to_change
     from eco2._cli.target import is_in_lab, open_stack
@@ -61,8 +66,15 @@ def run(checkout: Checkout, arguments: Namespace) -> None:
     updates = read_updates(stack.pulumi)
     packs = {} if arguments.skip_policies else policy_packs.find_packs(stack.folder, stack.name)
     keeps_images = arguments.keep_image or arguments.check_drift
-    chosen = images.find_running_images(stack, updates) if keeps_images else {}
-    answers = {"yes": arguments.yes, "allows_data_loss": arguments.allow_data_loss, "is_dry_run": arguments.dry_run}
+    # A stack whose first update has failed can have queues, and a dry run must still count their messages.
+    reports_file_images = arguments.dry_run and not find_current_release(updates)
+    chosen = images.find_running_images(stack, updates) if keeps_images and not reports_file_images else {}
+    answers = {
+        "yes": arguments.yes,
+        "allows_data_loss": arguments.allow_data_loss,
+        "requires_empty_queues": arguments.require_empty_queues,
+        "is_dry_run": arguments.dry_run,
+    }
     release: Callable[..., None] = check_drift if arguments.check_drift else partial(deploy, **answers)
     if is_in_lab(checkout, stack.name):
         from lab.lifecycle import prepare_release

@@ -1,9 +1,9 @@
 """Asks the brokers how many messages an update would delete with its queues, vhosts and brokers."""
 
-import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from eco2._base.errors import CliError
 from eco2._cli.broker_pod import BrokerPod, CountedQueue, find_ready_pod
@@ -12,9 +12,21 @@ from eco2._cli.stack import Stack
 from eco2._engine.events import Events, format_urn
 from eco2._engine.markers import SPECIAL
 from eco2._engine.state import Resource, metadata_of
+from infra.library.engine.data_resources import MESSAGE_HOLDER
 from infra.library.rabbitmq.identity import identify
 
-_HOLDER = re.compile(r"kubernetes:rabbitmq\.com/\w+:(Queue|Vhost|RabbitmqCluster)")
+
+@dataclass(frozen=True)
+class DeletedMessages:
+    lines: list[str]
+    """The counts for a report. There are none if the update deletes no queue."""
+    may_exist: bool
+    """Whether any count is above zero or unknown."""
+
+
+class _Line(NamedTuple):
+    text: str
+    may_have_messages: bool
 
 
 @dataclass(frozen=True)
@@ -28,8 +40,8 @@ class _Deletion:
     """None if the whole vhost is deleted."""
 
 
-def describe_deleted_messages(stack: Stack, events: Events) -> list[str]:
-    """Returns the lines for the report. They also cover the deletions that Pulumi refuses because of protection."""
+def count_deleted_messages(stack: Stack, events: Events) -> DeletedMessages:
+    """Also covers the deletions that Pulumi refuses because of protection."""
     lines = []
     deletions = []
     for resource in _list_deleted_holders(stack, events):
@@ -37,20 +49,30 @@ def describe_deleted_messages(stack: Stack, events: Events) -> list[str]:
             deletions.append(deletion)
         else:
             reason = "Its name or broker is secret, or it has a connectionSecret."
-            lines.append(f"Cannot tell how many messages {format_urn(resource['urn'])} holds. {reason}")
+            text = f"Cannot tell how many messages {format_urn(resource['urn'])} holds. {reason}"
+            lines.append(_Line(text, may_have_messages=True))
     for place, group in _group_by_place(deletions).items():
         vhost = "" if place.vhost is None else f"the vhost {place.vhost} of "
-        lines.append(f"Messages that would be deleted from {vhost}the broker {place.broker}:")
-        lines += (f"  {line}" for line in _describe_place(stack, place, group))
-    return lines
+        heading = f"Messages that would be deleted from {vhost}the broker {place.broker}:"
+        lines += _add_heading(heading, _describe_place(stack, place, group))
+    return DeletedMessages([line.text for line in lines], any(line.may_have_messages for line in lines))
+
+
+def _add_heading(heading: str, lines: Sequence[_Line]) -> list[_Line]:
+    indented = [line._replace(text=f"  {line.text}") for line in lines]
+    return [_Line(heading, may_have_messages=False), *indented] if lines else []
 
 
 def _list_deleted_holders(stack: Stack, events: Events) -> Iterator[Resource]:
     """Pulumi reports no step for a replacement that it refuses, so the resources come from the state."""
     urns = {step.old_urn or step.urn for step in events.steps.values() if step.operation in ("delete", "replace")}
     urns |= {error.urn for error in events.errors if error.is_about_protection}
+    if any(error.is_about_protected_deletion for error in events.errors):
+        # Pulumi also reports no step for the dropped resources that a protected one depends on, such as its broker.
+        reported = {step.old_urn or step.urn for step in events.steps.values()}
+        urns |= {resource["urn"] for resource in stack.resources} - reported
     for resource in stack.resources:
-        if resource["urn"] in urns and _HOLDER.fullmatch(resource["type"]):
+        if resource["urn"] in urns and MESSAGE_HOLDER.fullmatch(resource["type"]):
             spec = resource.get("inputs", {}).get("spec", {})
             if not resource.get("retainOnDelete") and spec.get("deletionPolicy") != "retain":
                 yield resource
@@ -80,38 +102,47 @@ def _group_by_place(deletions: Sequence[_Deletion]) -> dict[_Deletion, list[_Del
     return groups
 
 
-def _describe_place(stack: Stack, place: _Deletion, deletions: Collection[_Deletion]) -> list[str]:
+def _describe_place(stack: Stack, place: _Deletion, deletions: Collection[_Deletion]) -> list[_Line]:
     names = sorted({deletion.queue for deletion in deletions if deletion.queue})
     try:
         server = find_ready_pod(stack.clusters.of_provider(place.provider), place.broker)
         queues = sorted(server.count_messages(place.vhost), key=lambda queue: (queue.vhost, queue.name))
     except CliError as error:
-        return [f"{'all queues' if place in deletions else ', '.join(names)}: {_describe_failure(error)}"]
+        return [_describe_failure("all queues" if place in deletions else ", ".join(names), error)]
     if place in deletions:
         return list(_describe_all_queues(queues, names_vhosts=place.vhost is None))
-    counts = {queue.name: _describe_count(queue) for queue in queues}
-    lines = [f"{name}: {counts.get(name, 'the broker has no such queue')}" for name in names]
+    counts = {queue.name: _describe_queue(queue) for queue in queues}
+    lines = [
+        counts.get(name, _Line(f"{name}: the broker has no such queue", may_have_messages=False)) for name in names
+    ]
     return [*lines, *_describe_delayed_messages(server, queues, names)]
 
 
-def _describe_all_queues(queues: Sequence[CountedQueue], *, names_vhosts: bool) -> Iterator[str]:
+def _describe_all_queues(queues: Sequence[CountedQueue], *, names_vhosts: bool) -> Iterator[_Line]:
     shown = [queue for queue in queues if _may_hold_messages(queue)]
     for queue in shown:
-        yield f"{queue.name}{f' in the vhost {queue.vhost}' if names_vhosts else ''}: {_describe_count(queue)}"
+        yield _describe_queue(queue, names_vhost=names_vhosts)
     if len(shown) < len(queues) or not shown:
-        yield f"all {'other ' if shown else ''}queues: 0"
+        yield _Line(f"all {'other ' if shown else ''}queues: 0", may_have_messages=False)
 
 
-def _describe_delayed_messages(server: BrokerPod, queues: Sequence[CountedQueue], deleted: Sequence[str]) -> list[str]:
+def _describe_delayed_messages(
+    server: BrokerPod, queues: Sequence[CountedQueue], deleted: Sequence[str]
+) -> list[_Line]:
     """The counts are for all targets together, because only the routing key of each message tells them apart."""
     if not (others := [queue for queue in queues if queue.name not in deleted and _may_hold_messages(queue)]):
         return []
     try:
         delays = list_delay_queues(server, others[0].vhost, deleted)
     except CliError as error:
-        return [f"delayed messages for these queues: {_describe_failure(error)}"]
-    lines = [f"  {queue.name}: {_describe_count(queue)}" for queue in others if queue.name in delays]
-    return ["These shared delay queues stay, but their messages may be for a deleted queue:", *lines] if lines else []
+        return [_describe_failure("delayed messages for these queues", error)]
+    lines = [_describe_queue(queue) for queue in others if queue.name in delays]
+    return _add_heading("These shared delay queues stay, but their messages may be for a deleted queue:", lines)
+
+
+def _describe_queue(queue: CountedQueue, *, names_vhost: bool = False) -> _Line:
+    vhost = f" in the vhost {queue.vhost}" if names_vhost else ""
+    return _Line(f"{queue.name}{vhost}: {_describe_count(queue)}", _may_hold_messages(queue))
 
 
 def _may_hold_messages(queue: CountedQueue) -> bool:
@@ -131,5 +162,5 @@ def _describe_count(queue: CountedQueue) -> str:
     return f"{messages.total} ({details})" if details else "0"
 
 
-def _describe_failure(error: CliError) -> str:
-    return f"cannot tell. {' '.join(str(error).split())}"
+def _describe_failure(subject: str, error: CliError) -> _Line:
+    return _Line(f"{subject}: cannot tell. {' '.join(str(error).split())}", may_have_messages=True)

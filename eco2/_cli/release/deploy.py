@@ -4,12 +4,12 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from eco2._base.console import say
+from eco2._base.console import replace_control_characters, say
 from eco2._base.errors import CliError
 from eco2._cli.preview import diagnostics, failures, risks, routing
 from eco2._cli.preview.report import Report, Section
 from eco2._cli.release import outcome, rollouts, steps
-from eco2._cli.release.deleted_messages import describe_deleted_messages
+from eco2._cli.release.deleted_messages import count_deleted_messages
 from eco2._cli.release.images import list_image_keys
 from eco2._cli.release.releases import find_current_release, was_replaced, was_rolled_back
 from eco2._cli.stack import Stack
@@ -17,10 +17,16 @@ from eco2._cli.target import format_command
 from eco2._engine.events import Events
 from eco2._engine.history import Update
 from eco2._engine.kubectl import ClusterError
-from eco2._engine.pulumi import show_on_terminal
+from eco2._engine.pulumi import Pulumi, show_on_terminal
+from eco2._engine.state import State
 from eco2._engine.update import UpdateFailed, WatchedUpdate
 from eco2._project import policy_packs
 from infra.library.engine.rollback import ROLLED_BACK_AT, ROLLED_BACK_TO
+
+_EMPTY_THE_QUEUES = (
+    "Empty the queues and deploy again. To accept the loss, run the workflow manually with its box ticked, or pass "
+    "--allow-data-loss without --require-empty-queues."
+)
 
 
 def deploy(
@@ -31,6 +37,7 @@ def deploy(
     *,
     yes: bool,
     allows_data_loss: bool = False,
+    requires_empty_queues: bool = False,
     is_dry_run: bool = False,
 ) -> None:
     """Updates the stack, with ``images`` in place of those in its file. Raises ``CliError``."""
@@ -43,9 +50,14 @@ def deploy(
         # An update alone checks some policies only after its changes.
         events = pulumi.preview(*policies)
         report = _build_report(stack, events)
-        report.notes[:0] = describe_deleted_messages(stack, events)
+        messages = count_deleted_messages(stack, events)
+        report.notes[:0] = messages.lines
         _add_earlier_images(report, updates, by_key)
         report.allows_data_loss = allows_data_loss
+        if requires_empty_queues and messages.may_exist:
+            report.add(Section.REFUSED, "delete queues that may hold messages")
+            say(report.text())
+            raise CliError(f"The update may delete messages, so nothing was deployed. {_EMPTY_THE_QUEUES}")
         say(report.text())
         _refuse_if_blocked(report, events)
         if is_dry_run:
@@ -53,18 +65,43 @@ def deploy(
             return
         steps.confirm(report.text().partition("\n")[0], yes=yes)
         try:
-            state = WatchedUpdate(pulumi, stack.clusters).run("--suppress-progress", *policies, show=show_on_terminal)
-            steps.save_settings(stack, settings)
-            deployments = rollouts.list_deployments(state, released)
-            rollouts.wait_until_ready(stack.clusters, deployments)
+            if requires_empty_queues and messages.lines:
+                say("Updating everything except the deletions, because messages can arrive meanwhile ...")
+                deletions = {urn: step for urn, step in events.steps.items() if step.operation == "delete"}
+                # The policies have passed the preview. They would misjudge a mix of the old and the new resources.
+                _update(stack, pulumi, settings, released, [f"--exclude={urn}" for urn in deletions])
+                _require_empty_queues(stack, Events(steps=deletions))
+            state = _update(stack, pulumi, settings, released, policies)
         except UpdateFailed as error:
             back = f", or run: {format_command('rollback', stack)}" if find_current_release(updates) else "."
             raise CliError(f"The update has failed. {error}\nFix the cause and deploy again{back}") from None
     success = f"Deployed {' and '.join(released) or 'the stack'}"
-    if released and not deployments:
+    if released and not rollouts.list_deployments(state, released):
         say(f"No rollout was checked, because no awaited Deployment names {' or '.join(released)}.")
         success = "Updated the stack"
     outcome.announce(stack, state, success, remedy=_describe_remedy(stack, updates, by_key))
+
+
+def _update(
+    stack: Stack, pulumi: Pulumi, settings: Mapping[str, str], images: Sequence[str], options: Sequence[str]
+) -> State:
+    """Returns when the pods with these images are ready. Raises ``UpdateFailed``."""
+    state = WatchedUpdate(pulumi, stack.clusters).run("--suppress-progress", *options, show=show_on_terminal)
+    steps.save_settings(stack, settings)
+    rollouts.wait_until_ready(stack.clusters, rollouts.list_deployments(state, images))
+    return state
+
+
+def _require_empty_queues(stack: Stack, deletions: Events) -> None:
+    """RabbitMQ cannot delete a quorum queue on the condition that it is empty, so this counts as late as possible."""
+    messages = count_deleted_messages(stack, deletions)
+    for line in messages.lines:
+        say(replace_control_characters(line))
+    if messages.may_exist:
+        raise CliError(
+            "Messages may have arrived during the update, so nothing was deleted. All other changes are deployed. "
+            f"{_EMPTY_THE_QUEUES}"
+        )
 
 
 def _describe_remedy(stack: Stack, updates: Sequence[Update], images: Mapping[str, str]) -> str:

@@ -8,6 +8,7 @@ import pytest
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
 from eco2._cli.release import deploy
+from eco2._cli.release.deleted_messages import DeletedMessages
 from eco2._cli.stack import Stack, load_stack
 from eco2._engine.events import Events, Message, Step
 from eco2._engine.history import Update
@@ -56,6 +57,29 @@ def test_warning_is_shown_although_nothing_changes(stack, monkeypatch, capsys):
 def test_accepted_data_loss_is_deployed_without_a_warning(stack, update, capsys):
     deploy.deploy(stack, [], {}, {}, yes=True, allows_data_loss=True)
     assert "warning" not in capsys.readouterr().out
+    update.assert_called_once()
+
+
+def test_uncounted_queue_is_not_deleted_as_an_empty_one(stack, update, capsys):
+    with pytest.raises(CliError, match=r"nothing was deployed.*run the workflow manually"):
+        deploy.deploy(stack, [], {}, {}, yes=True, allows_data_loss=True, requires_empty_queues=True)
+    assert "Blocked:" in capsys.readouterr().out
+    update.assert_not_called()
+
+
+def test_message_that_arrives_during_the_update_stops_the_deletions(stack, update, monkeypatch, capsys):
+    counts = [DeletedMessages(["mail: 0"], may_exist=False), DeletedMessages(["mail: 1"], may_exist=True)]
+    monkeypatch.setattr(deploy, "count_deleted_messages", Mock(side_effect=counts))
+    with pytest.raises(CliError, match="nothing was deleted"):
+        deploy.deploy(stack, [], {}, {}, yes=True, allows_data_loss=True, requires_empty_queues=True)
+    assert "mail: 1" in capsys.readouterr().out
+    [call] = update.call_args_list
+    assert f"--exclude={DELETION.urn}" in call.args
+
+
+def test_requiring_empty_queues_adds_no_update_if_no_queue_is_deleted(stack, update, monkeypatch):
+    monkeypatch.setattr(Pulumi, "preview", lambda *_: Events(has_summary=True))
+    deploy.deploy(stack, [], {}, {}, yes=True, requires_empty_queues=True)
     update.assert_called_once()
 
 
