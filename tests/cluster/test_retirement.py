@@ -57,7 +57,7 @@ def list_queues(management: httpx.Client) -> set[str]:
     return {queue["name"] for queue in management.get("/api/queues/shop").json()}
 
 
-@pytest.mark.parametrize("command", ["pulumi up --yes", "eco2 deploy --yes --allow-data-loss"])
+@pytest.mark.parametrize("command", ["pulumi up --yes", "eco2 deploy --allow-data-loss"])
 def test_rename_is_refused(project: Project, management: httpx.Client, command: str) -> None:
     rename(project, "invoices", "bills")
     refusal = project.run(f"! {command}")

@@ -8,8 +8,11 @@ from pathlib import Path
 import pytest
 from pulumi import automation
 
+from tests.common.checkout import copy_checkout
 from tests.common.releases import LAST_RELEASE
+from tests.common.stacks import ROOT
 from tests.preview.offline_stack import UP, OfflineStack, offline_stack
+from tests.preview.repository import Repository
 from tests.preview.shared_objects import read_messages
 
 HEAD = """
@@ -46,10 +49,10 @@ def list_objects(stack: OfflineStack) -> set[str]:
     return {file.name for file in stack.folder.glob("objects/*/*")}
 
 
-def refuse(stack: OfflineStack, program: str, command: str = UP) -> str:
+def refuse(stack: OfflineStack, program: str, command: str = UP, root: Path = ROOT) -> str:
     """Returns the errors of an update that must fail without deleting anything."""
     before = list_objects(stack)
-    result = stack.run(command, program, fails=True)
+    result = stack.run(command, program, root=root, fails=True)
     assert not [step["urn"] for step in result.steps if step["op"] == "delete"]
     assert list_objects(stack) >= before
     return read_messages(result, "error")
@@ -87,6 +90,21 @@ REMOVALS = {
 def test_removal_of_protected_data_deletes_nothing(stack: OfflineStack, old: str, new: str, names: str) -> None:
     stack.run(UP, HEAD + old)
     assert f"{REFUSAL} {names}." in refuse(stack, HEAD + new)
+
+
+OWN_MESSAGING = f"""{HEAD}
+for key, value in stack_config("dev", Path(settings.__file__).parents[2]).items():
+    pulumi.runtime.set_config(key, value if isinstance(value, str) else json.dumps(value))
+declare_messaging(settings.load(), mq(), (), group("network"))
+"""
+
+
+@pytest.mark.long
+def test_renamed_queue_of_the_own_stack_deletes_nothing(stack: OfflineStack, tmp_path: Path) -> None:
+    stack.run(UP, OWN_MESSAGING)
+    checkout = Repository(copy_checkout(tmp_path / "checkout"))
+    checkout.edit("app/topology.py", 'queue="scan.webhook"', 'queue="scan.callback"')
+    assert f"{REFUSAL} scan.webhook." in refuse(stack, OWN_MESSAGING, root=checkout.folder)
 
 
 @pytest.mark.long

@@ -41,7 +41,7 @@ class _Deletion:
 
 
 def count_deleted_messages(stack: Stack, events: Events) -> DeletedMessages:
-    """Also covers the deletions that Pulumi refuses because of protection."""
+    """Counts for each deletion, including those that Pulumi refuses because of protection."""
     lines = []
     deletions = []
     for resource in _list_deleted_holders(stack, events):

@@ -88,7 +88,10 @@ def _is_state_current() -> bool:
 
 
 async def _must_refuse(parents: Iterable[str]) -> bool:
-    """In an older state, the children of a missing parent may have inherited its alias."""
+    """Returns whether this is an update that surely drops the children of these parents.
+
+    A missing parent may have an alias, which its children inherit. Only a current state shows that.
+    """
     if pulumi.runtime.is_dry_run():
         return False
     return _is_state_current() or any([await is_registered(parent) for parent in parents])
