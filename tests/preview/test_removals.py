@@ -60,8 +60,8 @@ def refuse(stack: OfflineStack, program: str, command: str = UP, root: Path = RO
 
 def test_removed_queue_keeps_its_bindings_and_policies_until_it_is_unprotected(stack: OfflineStack) -> None:
     stack.run(UP, BOTH)
-    kinds = {name.split("-")[2] for name in list_objects(stack) if "mail" in name}
-    assert {"binding", "policy", "queue"} <= kinds
+    for kind in ("binding", "policy", "queue"):
+        assert list(stack.folder.glob(f"objects/*/*-{kind}-*mail*"))
 
     errors = refuse(stack, WITHOUT_MAIL)
 
@@ -93,8 +93,9 @@ def test_removal_of_protected_data_deletes_nothing(stack: OfflineStack, old: str
 
 
 OWN_MESSAGING = f"""{HEAD}
-for key, value in stack_config("dev", Path(settings.__file__).parents[2]).items():
-    pulumi.runtime.set_config(key, value if isinstance(value, str) else json.dumps(value))
+values = stack_config("dev", Path(settings.__file__).parents[2]).items()
+texts = {{key: value if isinstance(value, str) else json.dumps(value) for key, value in values}}
+pulumi.runtime.set_all_config(texts, ["eco2:modelApiKey", "eco2:redisPassword", "eco2:postgresPassword"])
 declare_messaging(settings.load(), mq(), (), group("network"))
 """
 

@@ -8,6 +8,7 @@ from unittest.mock import MagicMock, Mock
 
 import pytest
 
+from eco2._base.paths import FOLDER
 from eco2._cli.broker_pod import CountedQueue, MessageCount
 from eco2._cli.main import main
 from eco2._cli.release import deleted_messages
@@ -33,7 +34,7 @@ def stack(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[OfflineSt
     with offline_stack(tmp_path, PULUMI_SKIP_CHECKPOINTS="false") as created:
         for name, value in {**created.environment, "PYTHONPATH": f"{ROOT}:{tmp_path}"}.items():
             monkeypatch.setenv(name, value)
-        monkeypatch.chdir(tmp_path)
+        monkeypatch.setenv(FOLDER, str(tmp_path))
         monkeypatch.setattr(Stack, "clusters", MagicMock())
         yield created
 
