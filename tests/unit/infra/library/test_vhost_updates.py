@@ -98,7 +98,21 @@ def test_dropping_a_hand_written_resource_in_use_is_refused(kind, name) -> None:
 )
 def test_uncertain_deletion_only_warns(options, count, warnings) -> None:
     Update(deployed_shop(), **options).run(lambda: declare("mail", EXISTING))
-    assert ["may delete the exchange 'events'" in warning for warning in warnings] == [True] * count
+    assert sum("may delete the exchange 'events'" in warning for warning in warnings) == count
+
+
+def test_dropping_a_protected_queue_is_refused_in_an_update_and_explained_in_a_preview(warnings) -> None:
+    with pytest.raises(SettingsError, match="no longer declares jobs"):
+        Update(deployed_shop(), exported={"protect": True}).run(lambda: declare("shop", EVENTS))
+    Update(deployed_shop(), is_preview=True, exported={"protect": True}).run(lambda: declare("shop", EVENTS))
+    assert "eco2 deploy --stack" in str(warnings)
+
+
+def test_without_an_export_a_dropped_queue_is_refused_only_beside_protected_data(warnings) -> None:
+    with pytest.raises(SettingsError, match="may be protected"):
+        Update(deployed_shop(), exported=None).run(lambda: declare("shop", EVENTS))
+    Update(deployed_shop(), exported=None).run(lambda: declare("shop"))
+    assert "Cannot check whether the update removes protected data" in str(warnings)
 
 
 def test_resource_that_an_alias_has_renamed_is_not_taken_for_deleted(monkeypatch, warnings) -> None:
