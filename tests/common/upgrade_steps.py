@@ -21,6 +21,7 @@ class Case(StrEnum):
     PACKAGE = "with the package"
     PROJECT = "in a project"
     CONTAINERS = "without a cluster"
+    DEFAULT_IMAGES = "unless you have chosen these images yourself"
 
 
 IN_PROJECT = (Case.PACKAGE, Case.PROJECT)
