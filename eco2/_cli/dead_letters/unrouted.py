@@ -7,7 +7,7 @@ from typing import Any
 from eco2._base.errors import CliError
 from eco2._cli.broker_pod import BrokerPod
 from eco2._cli.dead_letters.letter import Letter
-from eco2._cli.doctor.drift import build_vhost_model
+from eco2._routing.exports import build_vhost_model
 from eco2._routing.files import InputError
 from eco2._routing.keys import parse_key
 from eco2._routing.router import Message, Router

@@ -6,15 +6,14 @@ An object stays ready when someone changes the broker by hand, until the operato
 import json
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from enum import Enum, auto
 from typing import NamedTuple
 
 from eco2._cli.doctor.snapshot import join_names
 from eco2._cli.findings import Finding, failed_finding, warning_finding
 from eco2._engine.kubectl import Object, namespace_of, namespaced_name
-from eco2._routing.definitions_file import DefinitionsFile, VhostContents
-from eco2._routing.json_file import Entry
+from eco2._routing.exports import build_vhost_model
 from eco2._routing.objects import Declared, Policy, Queue, compile_pattern
 from eco2._routing.patterns import search
 from eco2._routing.unrouted import PREFIX as UNROUTED
@@ -259,17 +258,6 @@ def _may_bind(rights: Object, binding: Object) -> bool:
 
     is_in_vhost = bool(rights["vhost"] == binding["vhost"])
     return is_in_vhost and permits("read", binding["source"]) and permits("write", binding["destination"])
-
-
-def build_vhost_model(export: Object, vhost: str) -> VhostModel:
-    """Returns what the routing model needs to choose policies and routes. Raises ``InputError``."""
-    contents = VhostContents(DefinitionsFile(Entry("", export, {})), vhost)
-    queues = [
-        replace(queue, arguments={**queue.arguments, _TYPE: contents.get_stated_type(queue)})
-        for queue in contents.queues
-    ]
-    objects = [*queues, *contents.exchanges, *contents.bindings, *contents.policies, *contents.operator_policies]
-    return VhostModel(objects=objects, series=contents.file.series)
 
 
 def _to_key(item: Declared) -> _Key | None:

@@ -8,11 +8,11 @@ import shlex
 from collections.abc import Collection, Iterator
 
 from eco2._cli.broker_pod import BrokerPod
-from eco2._cli.doctor.drift import build_vhost_model
 from eco2._cli.doctor.remedies import broker_command
 from eco2._cli.doctor.snapshot import join_names
 from eco2._cli.findings import Finding, failed_finding, warning_finding
 from eco2._engine.kubectl import ClusterError, Object, name_of, namespace_of
+from eco2._routing.exports import build_vhost_model
 from eco2._routing.objects import Policy, Queue
 from eco2._routing.vhost import VhostModel
 

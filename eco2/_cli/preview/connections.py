@@ -75,7 +75,7 @@ def _broker_keeps_connections(step: Step, stack: list[Step]) -> bool:
         for inputs in (broker.old, broker.new)
         if inputs
     ]
-    return bool(series) and all(found and found <= _LAST_SERIES_THAT_KEEPS for found in series)
+    return bool(series) and all(found and found[:2] <= _LAST_SERIES_THAT_KEEPS for found in series)
 
 
 def _name_user(step: Step) -> str:

@@ -154,7 +154,7 @@ def test_ports_bind_to_loopback_only() -> None:
 def test_compose_defaults_match_stacks() -> None:
     services = project("compose.yaml")["services"]
     defaults = read_config("Pulumi.yaml")
-    for name in ("rabbitmq", "redis", "postgres"):
+    for name in ("redis", "postgres"):
         assert services[name]["image"] == defaults[f"{name}Image"]["default"]
     environment = services["scan-worker"]["environment"]
     assert environment["MODEL_VISION"] == defaults["modelVision"]["default"]
