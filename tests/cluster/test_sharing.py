@@ -21,7 +21,7 @@ pytestmark = pytest.mark.long
 
 GUIDE = (ROOT / "docs" / "how-to" / "queues.md").read_text()
 OTHER_RANGE = "10.20.0.0/16"
-UP = "pulumi up --yes --skip-preview --policy-pack policies --policy-pack-config policies/dev.json"
+UP = "pulumi up --yes --skip-preview"
 BROKER = """
 import pulumi
 from eco2 import Exchange, Queue, RabbitMQ, Vhost
