@@ -36,6 +36,8 @@ def stack(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[OfflineSt
             monkeypatch.setenv(name, value)
         monkeypatch.setenv(FOLDER, str(tmp_path))
         monkeypatch.setattr(Stack, "clusters", MagicMock())
+        # A command ends by forbidding its process to start further programs, and these tests share one process.
+        monkeypatch.setattr("eco2._cli.main.terminate_all", lambda: None)
         yield created
 
 
