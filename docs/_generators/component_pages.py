@@ -47,8 +47,9 @@ These exchanges get no such queue:
 - One with `keep_unrouted=False`. Use that if publishers rely on `mandatory`, or if the exchange is meant to filter.
 - One of another type, with `existing=True`, or from a definitions file.
 - One with its own alternate exchange, as an argument or in a policy of the component.
-- One that gets the at-least-once dead letters of the component's queues, or has a word such as `dlx` or `dead` in its
-    name. A quorum queue holds the dead letters that it cannot route.
+
+Components that declare the same exchange must agree on `keep_unrouted`. A dead letter that the exchange cannot route
+goes to this queue too. With `keep_unrouted=False`, its quorum queue holds it instead, until a binding matches.
 
 Without an alternate exchange, RabbitMQ drops an unrouted message. Publish with confirms and `mandatory` to detect that.
 

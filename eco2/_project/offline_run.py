@@ -24,8 +24,14 @@ from eco2._base.subprocesses import call_program, format_error_summary
 from eco2._project import requirements
 from eco2._project.declarations import DEFINITIONS, Declarations
 from eco2._project.placeholders import fill_placeholders
-from eco2._project.stack_file import qualify_keys, qualify_setting_key, read_declared_settings, read_stack_file
-from infra.library.kubernetes.default_manifests import DEFAULT_MANIFESTS
+from eco2._project.stack_file import (
+    TOPOLOGY,
+    qualify_keys,
+    qualify_setting_key,
+    read_declared_settings,
+    read_stack_file,
+)
+from infra.library.kubernetes.default_manifests import DEFAULT_MANIFESTS, NEWEST_TOPOLOGY_OPERATOR
 
 _UNCHANGED_PROGRAM = "04e045fc036016383f099a9a038a8358134929de360ebd1850d1a58b89aeee85"
 """The SHA-256 of the unchanged stacks/__main__.py, which .ci/run checks."""
@@ -137,9 +143,13 @@ def _find_virtualenv(folder: Path) -> Path | None:
 
 
 def _make_manifest(key: str) -> str:
-    """Returns a manifest with only the fields that the components read."""
+    """Returns a manifest with only the fields that the components read.
+
+    A program may need the newest topology operator, which setup chooses only after this run.
+    """
+    version = NEWEST_TOPOLOGY_OPERATOR if key == TOPOLOGY else DEFAULT_MANIFESTS[key].version
     container = {
-        "image": f"operator:{DEFAULT_MANIFESTS[key].version}",
+        "image": f"operator:{version}",
         "args": [],
         "resources": {"requests": {}, "limits": {}},
         **{f"{kind}Probe": {} for kind in ("startup", "readiness", "liveness")},
@@ -150,6 +160,6 @@ def _make_manifest(key: str) -> str:
         ("v1", "Service", {"ports": []}),
     )
     return yaml.safe_dump_all(
-        {"apiVersion": version, "kind": kind, "metadata": {"name": DEFINITIONS[key]}, "spec": spec}
-        for version, kind, spec in objects
+        {"apiVersion": api_version, "kind": kind, "metadata": {"name": DEFINITIONS[key]}, "spec": spec}
+        for api_version, kind, spec in objects
     )

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from eco2._project.stack_file import MODEL_KEY, NAMESPACE, PASSWORDS, qualify_keys, qualify_setting_key
+from infra.library.kubernetes.default_manifests import NEWEST_TOPOLOGY_OPERATOR
 from infra.library.settings.keys import defaults
 
 _SECRET_URL = "https://secret.invalid/0123456789"
@@ -16,6 +17,7 @@ _UNSET = {
     "awsSubnetIds": "subnet-00000001,subnet-00000002,subnet-00000003",
     "awsClusterSecurityGroupId": "sg-00000001",
     "awsVpcId": "vpc-00000001",
+    "topologyOperatorVersion": NEWEST_TOPOLOGY_OPERATOR,
 }
 """Placeholders for the settings that setup fills in. They have their own checks."""
 

@@ -12,7 +12,6 @@ from .vhost import VhostModel
 
 PREFIX = "eco2.unrouted."
 _ALTERNATE = "alternate-exchange"
-_TURN_OFF = "pass keep_unrouted=False to the Exchange"
 
 
 def is_for_unrouted(name: str) -> bool:
@@ -41,48 +40,20 @@ def _is_omitted(item: Declared) -> bool:
     return isinstance(item, Destination | Policy) and is_for_unrouted(item.name)
 
 
-def find_dead_letter_senders(vhost: VhostModel) -> dict[str, str]:
-    """Maps each exchange that at-least-once dead letters may pass to one of the queues that send them."""
-    senders: dict[str, str] = {}
-    visits = [
-        (vhost.settings[queue].get("dead-letter-exchange"), name)
-        for name, queue in vhost.queues.items()
-        if vhost.confirms_dead_letters(queue)
-    ]
-    for name, sender in visits:
-        if isinstance(name, str) and name not in senders:
-            senders[name] = sender
-            visits += [(item.destination, sender) for item in vhost.bindings.get(name, ()) if not item.to_queue]
-            if exchange := vhost.exchanges.get(name):
-                visits.append((vhost.settings[exchange].get(_ALTERNATE), sender))
-    return senders
-
-
 def list_conflicts(vhost: VhostModel) -> Iterator[tuple[Exchange, str]]:
     """Yields the exchanges that can lose messages although they should keep them, each with a warning."""
     own = [policy for policy in vhost.list_objects(Policy) if policy.name.startswith(PREFIX)]
-    senders = find_dead_letter_senders(vhost) if own else {}
     for name, exchange in vhost.exchanges.items() if own else ():
         queue = next((policy.name for policy in vhost.list_matching_policies(exchange) if policy in own), None)
         if not queue or not (winner := vhost.find_policy(exchange)):
             continue
-        alternate = vhost.settings[exchange].get(_ALTERNATE)
-        if alternate is None:
+        if vhost.settings[exchange].get(_ALTERNATE) is None:
             yield exchange, _describe_other_policy(name, winner.name, queue)
-        elif alternate == queue and name in senders:
-            yield exchange, _describe_dead_letters(name, senders[name], queue)
 
 
 def _describe_other_policy(exchange: str, policy: str, queue: str) -> str:
     return (
         f"The exchange {exchange!r} drops the messages that match no binding, because RabbitMQ applies only the policy "
         f"{policy!r} to it. Exclude the exchange from that policy, give it a policy with {_ALTERNATE}={queue!r}, or "
-        f"{_TURN_OFF}."
-    )
-
-
-def _describe_dead_letters(exchange: str, sender: str, queue: str) -> str:
-    return (
-        f"The dead letters of {sender!r} that match no binding of the exchange {exchange!r} go to {queue!r}, which "
-        f"drops its oldest messages when it is full. To hold them in {sender!r} instead, {_TURN_OFF}."
+        "pass keep_unrouted=False to the Exchange."
     )

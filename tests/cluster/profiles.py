@@ -3,7 +3,7 @@
 import pytest
 
 from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT
-from eco2._cli.setup.releases import NEWEST_TOPOLOGY_OPERATOR
+from infra.library.kubernetes.default_manifests import NEWEST_TOPOLOGY_OPERATOR
 
 PROFILES = {"dev": ("--stack=dev",), "prod": ("--stack=prod",), "ha": ("--stack=prod", "--high-availability")}
 """The pytest options that select each profile."""

@@ -16,9 +16,9 @@ import httpx
 import pytest
 
 from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT, read_environment
-from eco2._cli.setup.releases import NEWEST_TOPOLOGY_OPERATOR
 from eco2._engine.settings import IMAGE_KEYS, MANIFEST_KEYS
 from eco2._project.stack_file import TOPOLOGY
+from infra.library.kubernetes.default_manifests import NEWEST_TOPOLOGY_OPERATOR
 from lab.builder.images import NEXT_BROKER
 from lab.chaos.clients import PHOTO
 from lab.clients.database import run_query

@@ -7,7 +7,7 @@ import httpx
 import pytest
 
 from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT
-from eco2._cli.setup.releases import NEWEST_TOPOLOGY_OPERATOR
+from infra.library.kubernetes.default_manifests import NEWEST_TOPOLOGY_OPERATOR
 from tests.cluster.new_user import find_lab_image
 from tests.cluster.operator_project import Project, project_in_new_lab
 

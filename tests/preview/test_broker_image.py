@@ -79,6 +79,15 @@ def test_render_needs_the_setting_only_for_a_new_folder(tmp_path: Path) -> None:
     assert "image: rabbitmq:4.2.9-management" in kept
 
 
+@pytest.mark.long
+def test_report_does_not_take_the_first_setting_for_a_downgrade(tmp_path: Path) -> None:
+    project = create_small_project(tmp_path, SMALL)
+    project.write("Pulumi.dev.yaml", "config: {eco2:rabbitmqImage: 'rabbitmq:4.2.9-management'}")
+    report = project.shell("eco2 preview --base main")
+    assert report.startswith("Review carefully")
+    assert "eco2:rabbitmqImage has changed, but at least one side ran without its real value" in report
+
+
 def list_programs(page: str) -> list[str]:
     """Returns the page's Python blocks, except those of consumers, which read the broker's URL."""
     blocks = re.findall(r"(?ms)^```python\n(.*?)^```", (ROOT / page).read_text())

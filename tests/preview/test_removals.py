@@ -159,7 +159,7 @@ def test_update_restores_what_a_refused_destroy_has_deleted(stack: OfflineStack)
     stack.run(UP, BOTH)
     before = list_objects(stack)
     stack.run("destroy --yes --skip-preview", fails=True)
-    assert list_objects(stack) >= {name for name in before if "-queue-" in name}
+    assert list_objects(stack) >= {name for name in before if "v1beta1-queue-" in name}
     stack.run(UP, BOTH)
     assert list_objects(stack) == before
 

@@ -4,7 +4,7 @@ import subprocess
 from pathlib import Path
 
 from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT, Checkout
-from eco2._cli.setup.releases import NEWEST_TOPOLOGY_OPERATOR
+from infra.library.kubernetes.default_manifests import NEWEST_TOPOLOGY_OPERATOR
 from infra.library.rabbitmq.versions import NEWEST_IMAGE
 from lab.builder.substitutes import Substitutes
 from tests.common.checkout import get_pristine_checkout

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from eco2._cli.setup.releases import NEWEST_TOPOLOGY_OPERATOR
+from infra.library.kubernetes.default_manifests import NEWEST_TOPOLOGY_OPERATOR
 from infra.library.rabbitmq.versions import NEWEST_IMAGE
 from tests.render.checkers import files, objects
 from tests.render.rendering import render, render_with_settings

@@ -36,7 +36,12 @@ _SETTINGS = "settings.json"
 
 
 def restore_state(
-    scratch: Checkout, stack: str, commit: Commit, environments: Environments, manifests: Mapping[str, str]
+    scratch: Checkout,
+    stack: str,
+    commit: Commit,
+    environments: Environments,
+    manifests: Mapping[str, str],
+    overrides: Mapping[str, str],
 ) -> tuple[Journal, list[str], dict[str, str]]:
     """Fills the scratch folder with the base's state and its passphrase.
 
@@ -48,7 +53,7 @@ def restore_state(
     versions = (*map(metadata.version, ("pulumi", "pulumi-kubernetes")), str(has_official_pulumi()))
     checksums = (value for key, value in manifests.items() if key.endswith("Sha256"))
     origin = (commit.sha, str(commit.repository), str(base.location), stack, environments.fingerprint)
-    key = content_hash(*origin, *checksums, scratch.root / "Pulumi.yaml", *code, *versions)
+    key = content_hash(*origin, json.dumps(overrides), *checksums, scratch.root / "Pulumi.yaml", *code, *versions)
 
     def build_state(destination: Path) -> None:
         say(f"planning {commit}, one time ...")
@@ -56,7 +61,7 @@ def restore_state(
         commit.attach_history(base.root)
         try:
             python = environments.prepare_base(scratch.scratch / "base-environment")
-            workspace = create_offline_workspace(checkout, stack, {})
+            workspace = create_offline_workspace(checkout, stack, overrides)
             _save_state(workspace, environments, python, replace(checkout, other_scratch=destination))
         except CliError as error:
             raise BrokenBase(str(error)) from None

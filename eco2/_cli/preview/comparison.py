@@ -127,7 +127,8 @@ def _compare_sides(
         report.add(Section.NOT_COMPARED, doubt)
     images = new_images.find_new_images(report, stack, base, head, overrides)
     manifests = planning.ensure_manifests(scratch, stack, planning.read_stack_settings(scratch, stack), overrides)
-    base_journal, base_warnings, base_settings = restore_state(scratch, stack, commit, environments, manifests)
+    assumed = hidden_settings.assume_broker_image(old, new)
+    base_journal, base_warnings, base_settings = restore_state(scratch, stack, commit, environments, manifests, assumed)
     placeholders = {image.source.key: image.placeholder for image in images}
     workspace = planning.create_offline_workspace(scratch, stack, {**overrides, **placeholders}, manifests)
     offline.link_stand_ins(workspace, base_journal.plugins)

@@ -13,6 +13,14 @@ from eco2._engine.settings import CLUSTER_KEYS, NO_DIGEST
 from eco2._engine.workspace import Workspace
 from eco2._project.stack_file import read_stack_file
 
+_BROKER_IMAGE = "eco2:rabbitmqImage"
+
+
+def assume_broker_image(old: Settings, new: Settings) -> dict[str, str]:
+    """Gives a base without the setting the new image. Only the real state knows which series that base has kept."""
+    image = new.config.get(_BROKER_IMAGE)
+    return {_BROKER_IMAGE: image} if image and isinstance(image, str) and not old.config.get(_BROKER_IMAGE) else {}
+
 
 def read_passed_settings(workspace: Workspace) -> dict[str, str]:
     """Returns the values that the program gets, by full key. A copied manifest is represented by its content."""

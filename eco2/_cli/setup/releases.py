@@ -8,13 +8,11 @@ from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient
 from eco2._project.declarations import DEFINITIONS
 from eco2._project.stack_file import TOPOLOGY
-from infra.library.kubernetes.default_manifests import DEFAULT_MANIFESTS
+from infra.library.kubernetes.default_manifests import DEFAULT_MANIFESTS, NEWEST_TOPOLOGY_OPERATOR
 from infra.library.kubernetes.ownership import get_annotation
 from infra.library.kubernetes.releases import full_image_version
 from infra.library.kubernetes.shared import SHARED
 
-NEWEST_TOPOLOGY_OPERATOR = "1.20.1"
-"""It cannot be the default: programs that call ``topology_operator_args`` do not pass its version to their users."""
 _RABBITMQ = "eco2:rabbitmq:RabbitMQ"
 
 

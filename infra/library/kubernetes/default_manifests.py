@@ -49,3 +49,7 @@ def list_former_urls(location: str) -> list[str]:
     """Returns the earlier defaults of a default manifest. Any other location has none."""
     defaults = (default for default in DEFAULT_MANIFESTS.values() if default.url == location)
     return [default.url_of(version) for default in defaults for version in default.former_versions]
+
+
+NEWEST_TOPOLOGY_OPERATOR = "1.20.1"
+"""It cannot be the default: programs that call ``topology_operator_args`` do not pass its version to their users."""

@@ -62,7 +62,7 @@ class Declaration:
 
 class Registry:
     def __init__(self) -> None:
-        self.declarations: dict[Hashable, Declaration] = {}
+        self.declarations: dict[tuple[Hashable, ...], Declaration] = {}
         """The keys are a provider and the fields of an ``Identity``, which may be Outputs."""
         self.vhost_settings: dict[Hashable, tuple[str, object]] = {}
         """For each setting of a vhost, the first component that gives it, and its value."""

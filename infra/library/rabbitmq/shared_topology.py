@@ -6,7 +6,7 @@ first component of the program that declares it.
 """
 
 import asyncio
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
 from typing import Any
@@ -31,6 +31,8 @@ from .ready import Ready
 from .registry import Declaration, Match, current_registry
 from .routing_check import Contribution
 from .topology import ObjectPlan, Topology, TopologyArgs
+from .unrouted import list_direct_exchanges
+from .vhost_settings import check_queue_count
 
 
 class SharedTopology(Topology):
@@ -50,6 +52,7 @@ class SharedTopology(Topology):
         not yet done so, and then rejects the program's. So a released duplicate must keep its place in the order.
         """
         super().__init__(name, args, opts)
+        self._compare_unrouted_settings()
         if self._released is not None:
             Ready(name, self, after=self._released.apply(lambda _: self._borrowed))
         # The program does not end before all Outputs have resolved.
@@ -74,7 +77,7 @@ class SharedTopology(Topology):
         if self._vhost_spec is None:
             return []
         self._compare_vhost_settings(self._vhost_spec)
-        limits = pulumi.Output.from_input(self._find_shared_limits(ProgramProgress()))
+        limits = pulumi.Output.from_input(log_refusal(self._find_shared_limits(ProgramProgress())))
         broker = self.args.cluster
         vhost = RabbitmqObject(
             f"{self.pulumi_resource_name}-vhost",
@@ -97,7 +100,14 @@ class SharedTopology(Topology):
             remedy = "To use another component's vhost, pass create_vhost=False."
             _require_same_settings(subject, {key: first_value}, {key: value}, remedy)
 
-    def _claim_vhost_setting(self, key: str, value: Any) -> tuple[str, Any]:
+    def _compare_unrouted_settings(self) -> None:
+        for exchange in list_direct_exchanges(self.args.definitions):
+            first, keeps = self._claim_vhost_setting(("keep_unrouted", exchange.name), exchange.keep_unrouted)
+            subject = f"{first} and {self.pulumi_resource_name} declare the exchange {exchange.name!r}"
+            remedy = "If one needs it, or is a definitions file, pass keep_unrouted=False to both."
+            _require_same_settings(subject, {"keep_unrouted": keeps}, {"keep_unrouted": exchange.keep_unrouted}, remedy)
+
+    def _claim_vhost_setting(self, key: Hashable, value: Any) -> tuple[str, Any]:
         """Returns the first component that has declared this setting of the vhost, and its value."""
         setting: tuple[Any, ...] = (provider_of(self), *self._location, key)
         return self._registry.vhost_settings.setdefault(setting, (self.pulumi_resource_name, value))
@@ -106,7 +116,9 @@ class SharedTopology(Topology):
         """Every object of a vhost needs its limits, because the operator removes those that an object lacks."""
         if has_engine():
             await program.wait_for_end(0)
-        _, limits = self._claim_vhost_setting("limits", None)
+        owner, limits = self._claim_vhost_setting("limits", None)
+        queue = (provider_of(self), *self._location, "Queue")
+        check_queue_count(owner, limits or {}, sum(key[:-1] == queue for key in self._registry.declarations))
         return limits
 
     def create_object(self, plan: ObjectPlan) -> RabbitmqObject:

@@ -7,8 +7,7 @@ shared, moved and removed with it.
 
 from dataclasses import replace
 
-from eco2._routing.names import has_dead_letter_name
-from eco2._routing.unrouted import PREFIX, find_dead_letter_senders, is_for_unrouted
+from eco2._routing.unrouted import PREFIX, is_for_unrouted
 from eco2._routing.vhost import VhostModel
 
 from ..engine.checks import check_type
@@ -60,25 +59,20 @@ def without_unrouted_queues(definitions: Definitions) -> Definitions:
     return replace(definitions, exchanges=exchanges)
 
 
-def _select_exchanges(definitions: Definitions) -> list[str]:
-    """Skips dead-letter exchanges, because a quorum queue holds the dead letters that they cannot route.
+def list_direct_exchanges(definitions: Definitions) -> list[Exchange]:
+    """Returns the exchanges to which ``keep_unrouted`` applies."""
+    return [exchange for exchange in definitions.exchanges if exchange.type == "direct" and not exchange.existing]
 
-    Only its name shows that the queues of another component or stack use an exchange in that way.
-    """
+
+def _select_exchanges(definitions: Definitions) -> list[str]:
     for exchange in definitions.exchanges:
         check_exchange(exchange)
         check_type(f"The argument keep_unrouted of the exchange {exchange.name!r}", exchange.keep_unrouted, bool)
-    names = [
-        exchange.name
-        for exchange in definitions.exchanges
-        if exchange.type == "direct" and exchange.keep_unrouted and not exchange.existing
-        if not has_dead_letter_name(exchange.name)
-    ]
+    names = [exchange.name for exchange in list_direct_exchanges(definitions) if exchange.keep_unrouted]
     if not names:
         return []
     vhost = build_plain_model(definitions)
-    senders = find_dead_letter_senders(vhost)
-    return [name for name in names if name not in senders and not _has_own_alternate(vhost, name)]
+    return [name for name in names if not _has_own_alternate(vhost, name)]
 
 
 def _has_own_alternate(vhost: VhostModel, name: str) -> bool:

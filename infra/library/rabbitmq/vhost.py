@@ -107,17 +107,17 @@ class Vhost(pulumi.ComponentResource):
         )
         version = broker.version
         given, alert_backlog, _ = validated(_check_arguments, given, alert_backlog, version)
-        self._definitions = add_unrouted_queues(expand_queues(given, version))
         creates_vhost = create_vhost and given.vhost != "/"
         stated = {"connections": max_connections, "queues": max_queues}
         limits = {kind: limit for kind, limit in stated.items() if limit is not None}
-        check_limits(limits, broker, creates_vhost=creates_vhost, queues=len(self._definitions.queues))
+        check_limits(limits, broker, creates_vhost=creates_vhost)
         vhost_spec = build_vhost_spec(default_queue_type, tags, limits)
         opts = on_cluster_of([] if broker.is_on_any_cluster else [broker], name, opts)
         super().__init__(_TYPE, name, *with_fixed_location(opts, vhost=given.vhost, broker=broker.host))
         self.vhost = given.vhost
         self._broker = broker
         self._given = given
+        self._definitions = add_unrouted_queues(expand_queues(given, version))
         self._retries = {queue.name: [retry_queue(queue.name)] for queue in given.queues if queue.retry_after}
         self._users: dict[str, str] = {}
         self._topology = self._declare_topology(vhost_spec if creates_vhost else None, accept)

@@ -22,16 +22,20 @@ def build_vhost_spec(default_queue_type: str, tags: Sequence[str], limits: Mappi
     return {key: value for key, value in spec.items() if value}
 
 
-def check_limits(limits: Mapping[str, int], broker: RabbitMQ, *, creates_vhost: bool, queues: int) -> None:
-    """Refuses a limit that the broker would not get, or that would keep the operator from declaring a queue."""
+def check_limits(limits: Mapping[str, int], broker: RabbitMQ, *, creates_vhost: bool) -> None:
+    """Refuses a limit that the broker would not get."""
     for name, limit in limits.items():
         check_integer(f"max_{name}", limit, 0)
         if obstacle := find_obstacle_to_limits(broker, creates_vhost=creates_vhost):
             raise SettingsError(f"max_{name} would have no effect, because {obstacle}.")
+
+
+def check_queue_count(component: str, limits: Mapping[str, int], queues: int) -> None:
+    """Refuses a limit that would keep the operator from declaring a queue."""
     if limits.get("queues", queues) < queues:
         raise SettingsError(
-            f"The vhost is limited to {limits['queues']} queues, but needs {queues}, including any that the component "
-            "adds. Raise max_queues, or max-queues in a definitions file."
+            f"{component} limits its vhost to {limits['queues']} queues, but the program declares {queues} there, with "
+            "those that components add. Raise max_queues, or max-queues in a definitions file."
         )
 
 

@@ -10,12 +10,12 @@ from eco2._cli import manifests as checks
 from eco2._cli.pin import pin
 from eco2._cli.setup.command import apply_fixes
 from eco2._cli.setup.plan import SetupPlan
-from eco2._cli.setup.releases import NEWEST_TOPOLOGY_OPERATOR, choose_operator_releases
+from eco2._cli.setup.releases import choose_operator_releases
 from eco2._cli.stack import Stack
 from eco2._project.declarations import DEFINITIONS
 from eco2._project.stack_file import CLUSTER, TOPOLOGY, read_stack_file
 from infra.library.kubernetes import manifests
-from infra.library.kubernetes.default_manifests import DEFAULT_MANIFESTS, list_former_urls
+from infra.library.kubernetes.default_manifests import DEFAULT_MANIFESTS, NEWEST_TOPOLOGY_OPERATOR, list_former_urls
 from infra.library.kubernetes.manifests import Manifest, ManifestError, digest
 from infra.library.kubernetes.shared import SHARED
 from infra.library.settings.keys import defaults

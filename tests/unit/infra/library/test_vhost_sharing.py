@@ -159,12 +159,21 @@ def test_conflicting_limits_are_refused() -> None:
         ("1.20.1", {"max_queues": 5, "create_vhost": False}, "creates its vhost"),
         ("1.20.1", {"max_queues": 5, "vhost": "/"}, "creates its vhost"),
         ("1.20.1", {"max_connections": -1}, "whole number from 0"),
-        ("1.20.1", {"max_queues": 1}, "limited to 1 queues, but needs 2"),
+        ("1.20.1", {"max_queues": 1}, "to 1 queues, but the program declares 2"),
     ],
 )
 def test_limit_that_cannot_apply_is_refused(operator, arguments, expected) -> None:
     with pytest.raises(SettingsError, match=expected):
         record(lambda: Vhost("shop", broker=existing(operator), queues=[Queue(name="a")], **arguments))
+
+
+def test_queue_limit_counts_the_queues_of_all_components() -> None:
+    def program() -> None:
+        Vhost("shop", broker=existing(), queues=[Queue(name="a")], max_queues=3)
+        Vhost("mail", broker=existing(), vhost="shop", create_vhost=False, queues=[Queue(name="b")])
+
+    with pytest.raises(SettingsError, match="shop limits its vhost to 3 queues, but the program declares 4"):
+        record(program)
 
 
 def test_default_operator_refuses_limits_whatever_the_setting_says() -> None:

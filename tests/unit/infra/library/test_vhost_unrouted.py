@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pulumi
 import pytest
-from eco2 import Binding, Exchange, Policy, Queue, RabbitMQ, Vhost
+from eco2 import Exchange, Policy, Queue, RabbitMQ, Vhost
 
 from eco2._cli.dead_letters.vhosts import list_vhosts
 from eco2._cli.preview.report import Section
@@ -80,11 +80,6 @@ UNCHANGED = {
     "alternate as an Output": lambda: orders(
         policies=[exchange_policy({"alternate-exchange": pulumi.Output.from_input("to.invoices")})]
     ),
-    "dead-letter exchange": lambda: orders(ORDERS, INVOICES, failing_to("orders")),
-    "behind a dead-letter exchange": lambda: orders(
-        ORDERS, INVOICES, failing_to("amq.fanout"), bindings=[Binding(exchange="amq.fanout", to_exchange="orders")]
-    ),
-    "named for dead letters": lambda: orders(Exchange(name="shop.dlx"), Queue(name="a")),
     "definitions file": lambda: Vhost.from_definitions(
         "old", ROOT / "tests/data/definitions.json", broker=RabbitMQ.existing("mq", namespace="mq")
     ),
@@ -96,8 +91,9 @@ def test_exchange_stays_as_it_is(case: str) -> None:
     assert list_kept(record(UNCHANGED[case])) == []
 
 
-def test_dead_letters_that_a_classic_queue_would_drop_are_kept() -> None:
-    assert list_kept(record(lambda: orders(ORDERS, INVOICES, failing_to("orders", type="classic")))) == [KEPT]
+def test_exchange_keeps_its_queue_when_it_also_gets_dead_letters(warnings: list[str]) -> None:
+    assert list_kept(record(lambda: orders(ORDERS, INVOICES, failing_to("orders")))) == [KEPT]
+    assert warnings == []
 
 
 def test_keep_unrouted_must_be_a_bool() -> None:
@@ -126,15 +122,15 @@ def test_alternate_exchange_of_another_component_is_no_conflict(warnings: list[s
     assert analyze(as_stack(record(program)).resources) == warnings == []
 
 
-def test_dead_letters_of_another_component_cause_a_warning(warnings: list[str]) -> None:
+@pytest.mark.parametrize(("first", "second"), [(ORDERS, OFF), (OFF, ORDERS)])
+def test_components_that_share_an_exchange_must_agree(first: Exchange, second: Exchange) -> None:
     def program() -> None:
         broker = RabbitMQ.existing("mq", namespace="mq")
-        orders(broker=broker)
-        orders(replace(ORDERS, existing=True), failing_to("orders"), name="other", vhost="shop", broker=broker)
+        orders(first, broker=broker)
+        orders(second, name="other", vhost="shop", broker=broker)
 
-    record(program)
-    [warning] = warnings
-    assert "To hold them in 'jobs' instead, pass keep_unrouted=False" in warning
+    with pytest.raises(SettingsError, match=r"'orders' with different settings.*keep_unrouted=False to both"):
+        record(program)
 
 
 def test_components_that_share_an_exchange_share_its_queue() -> None:
