@@ -57,14 +57,18 @@ def project(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Project]:
         yield project
 
 
+def read_broker_revision(project: Project) -> str:
+    return project.shell.kubectl("get", "sts/mq-server", "--namespace=mq", "-o=jsonpath={.status.updateRevision}")
+
+
 def update(project: Project, old: str, new: str) -> None:
     """Edits the program and deploys it, which must restart no broker."""
     file = project.folder / "stacks" / "__main__.py"
     assert old in file.read_text()
     file.write_text(file.read_text().replace(old, new))
-    before = project.shell.get("statefulset", "mq-server", "--namespace=mq")["status"]["updateRevision"]
+    before = read_broker_revision(project)
     project.run(UP)
-    assert project.shell.get("statefulset", "mq-server", "--namespace=mq")["status"]["updateRevision"] == before
+    assert read_broker_revision(project) == before
 
 
 def read_url(project: Project) -> str:
@@ -137,5 +141,5 @@ def test_client_from_another_range_cannot_connect(project: Project) -> None:
 
 def test_load_balancer_is_removed_with_its_last_client(project: Project) -> None:
     update(project, read_snippet("Connect from outside the cluster"), "")
-    services = project.shell.get("services", "--namespace=mq")["items"]
+    services = project.shell.get("services")["items"]
     assert {service["spec"]["type"] for service in services} == {"ClusterIP"}

@@ -13,6 +13,7 @@ from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.setup.releases import choose_operator_releases
 from eco2._cli.stack import Stack
 from eco2._project.declarations import DEFINITIONS
+from eco2._project.offline_run import run_program
 from eco2._project.stack_file import CLUSTER, TOPOLOGY, read_stack_file
 from infra.library.kubernetes import manifests
 from infra.library.kubernetes.default_manifests import DEFAULT_MANIFESTS, NEWEST_TOPOLOGY_OPERATOR, list_former_urls
@@ -136,6 +137,14 @@ def test_setup_gives_a_new_stack_the_newest_tested_topology_operator(stack: Stac
     url = DEFAULT_MANIFESTS[TOPOLOGY].url_of(version)
     assert chosen_settings(stack, {}) == {TOPOLOGY: url, "topologyOperatorVersion": version}
     assert f"topology-operator v{version} " in (ROOT / "lab/optional-tools/topology-operator-next/go.mod").read_text()
+
+
+@pytest.mark.parametrize("broker", ['RabbitMQ("mq")', 'RabbitMQ.existing("mq", namespace="mq")'])
+def test_program_with_limits_runs_before_setup_has_chosen_its_operator(tmp_path: Path, broker: str) -> None:
+    folder = clusters.project(tmp_path / "shop", "queues")
+    program = f'from eco2 import RabbitMQ, Vhost\nVhost("shop", broker={broker}, max_connections=5)\n'
+    (folder / "stacks" / "__main__.py").write_text(program)
+    assert run_program(folder, "dev", {}, {}).error == ""
 
 
 def test_setup_keeps_the_default_topology_operator_where_it_is_needed(stack: Stack, tmp_path: Path) -> None:

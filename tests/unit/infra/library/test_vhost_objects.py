@@ -136,7 +136,7 @@ def test_policy_waits_for_the_whole_route_of_its_dead_letters() -> None:
         Binding(exchange="archive", queue="mails"),
     ]
     stack = record(lambda: shop(orders, MAILS, exchanges=exchanges, bindings=bindings))
-    [policy] = stack.of_kind("Policy")
+    [policy] = (item for item in stack.of_kind("Policy") if "dead-letter-exchange" in item.spec["definition"])
     needed = [item.spec for item in stack.dependencies_of(policy) if item.type.endswith(":Binding")]
     assert {(spec["source"], spec["destination"]) for spec in needed} == {("dead", "archive"), ("archive", "mails")}
 
