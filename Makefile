@@ -167,7 +167,7 @@ containers: $(VENV)/installed browser ## Test the application in containers: mak
 MARK := $(if $(ONLY),,-m 'not long')
 
 next-broker: $(VENV)/installed ## Test scans, Vhost, the broker's settings and `eco2 check` on the lab's newest RabbitMQ
-	@$(RUN)/pytest --rabbitmq=next $(CHOSEN) $(patsubst %,tests/containers/test_%.py,scan routing_model definitions_loader broker_settings vhost vhost_commands)
+	@$(RUN)/pytest --rabbitmq=next $(CHOSEN) $(patsubst %,tests/containers/test_%.py,scan routing_model definitions_loader broker_settings vhost vhost_commands vhost_viewer)
 
 plans: previews manifests ## Test the previews and rendered objects of both stacks, without the lab
 
