@@ -104,7 +104,7 @@ class SharedTopology(Topology):
         for exchange in list_direct_exchanges(self.args.definitions):
             first, keeps = self._claim_vhost_setting(("keep_unrouted", exchange.name), exchange.keep_unrouted)
             subject = f"{first} and {self.pulumi_resource_name} declare the exchange {exchange.name!r}"
-            remedy = "If one needs it, or is a definitions file, pass keep_unrouted=False to both."
+            remedy = "If one relies on it, pass keep_unrouted=False to both."
             _require_same_settings(subject, {"keep_unrouted": keeps}, {"keep_unrouted": exchange.keep_unrouted}, remedy)
 
     def _claim_vhost_setting(self, key: Hashable, value: Any) -> tuple[str, Any]:

@@ -27,6 +27,10 @@ _EXCHANGE_PRIORITY = -10_000
 """RabbitMQ applies only one policy to an exchange, and that of a user must keep its effect."""
 
 
+class _AdoptedExchange(Exchange):
+    """An exchange of a definitions file. It gets no queue, unless another component declares it with one."""
+
+
 def unrouted_queue(exchange: str) -> str:
     """Returns the name of the queue, of the exchange that leads to it, and of the policy that uses that exchange."""
     name = PREFIX + exchange
@@ -55,13 +59,13 @@ def list_unrouted_queues(definitions: Definitions) -> list[str]:
 
 def without_unrouted_queues(definitions: Definitions) -> Definitions:
     """Returns definitions to which ``add_unrouted_queues`` adds nothing."""
-    exchanges = [replace(exchange, keep_unrouted=False) for exchange in definitions.exchanges]
-    return replace(definitions, exchanges=exchanges)
+    return replace(definitions, exchanges=[_AdoptedExchange(**vars(exchange)) for exchange in definitions.exchanges])
 
 
 def list_direct_exchanges(definitions: Definitions) -> list[Exchange]:
     """Returns the exchanges to which ``keep_unrouted`` applies."""
-    return [exchange for exchange in definitions.exchanges if exchange.type == "direct" and not exchange.existing]
+    own = (exchange for exchange in definitions.exchanges if not isinstance(exchange, _AdoptedExchange))
+    return [exchange for exchange in own if exchange.type == "direct" and not exchange.existing]
 
 
 def _select_exchanges(definitions: Definitions) -> list[str]:

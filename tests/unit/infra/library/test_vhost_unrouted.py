@@ -133,6 +133,18 @@ def test_components_that_share_an_exchange_must_agree(first: Exchange, second: E
         record(program)
 
 
+def test_exchange_of_a_file_can_also_be_declared_in_python(tmp_path) -> None:
+    file = tmp_path / "definitions.json"
+    file.write_text('{"exchanges": [{"name": "orders", "type": "direct"}]}')
+
+    def program() -> None:
+        broker = RabbitMQ.existing("mq", namespace="mq")
+        Vhost.from_definitions("old", file, broker=broker, vhost="shop")
+        orders(broker=broker)
+
+    assert list_kept(record(program)) == [KEPT]
+
+
 def test_components_that_share_an_exchange_share_its_queue() -> None:
     def program() -> None:
         broker = RabbitMQ.existing("mq", namespace="mq")
