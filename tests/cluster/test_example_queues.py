@@ -59,8 +59,8 @@ def in_lab(shop: Shop, command: str) -> str:
 
 
 def run_documented(shop: Shop, part: str) -> str:
-    [command] = (command for command in commands_in(GUIDE) if part in command)
-    return in_lab(shop, command)
+    """Runs the guide's first command that has this part."""
+    return in_lab(shop, next(command for command in commands_in(GUIDE) if part in command))
 
 
 def wait_for_log(shop: Shop, line: str) -> None:

@@ -434,9 +434,12 @@ def test_full_queue_of_unrouted_messages_refuses_no_publisher(shop: Shop) -> Non
     deploy_orders(shop, "paid", policies=[refusing])
     for _ in range(40):
         publish(shop.connection, "payed", bytes(8 * 2**20))
-    shop.expect(UNROUTED, 32)
+    with shop.connection.channel() as channel:
+        kept = channel.queue_declare(UNROUTED, passive=True).message_count
+    # From RabbitMQ 4.3 on, a message's properties count towards the 256 MiB.
+    assert kept in (31, 32)
     shop.dead_letters("list --limit 32")
-    shop.expect(UNROUTED, 32)
+    shop.expect(UNROUTED, kept)
 
 
 @pytest.mark.long
@@ -455,12 +458,18 @@ def test_policy_by_hand_outranks_that_for_unrouted_messages(shop: Shop) -> None:
 
 
 @pytest.mark.long
-def test_doctor_reports_foreign_dead_letters_that_can_become_unrouted(shop: Shop) -> None:
+def test_dead_letter_without_a_binding_is_kept_and_resent(shop: Shop) -> None:
     deploy_orders(shop, "paid")
     settings = {"queue-type": "quorum", "dead-letter-strategy": "at-least-once", "overflow": "reject-publish"}
     arguments = {f"x-{key}": value for key, value in (settings | {"dead-letter-exchange": "orders"}).items()}
     shop.request("PUT", "queues", "theirs", durable=True, arguments=arguments)
-    assert "To hold them in 'theirs' instead, pass keep_unrouted=False" in shop.compare()
+    publish(shop.connection, "theirs", "1", "")
+    with shop.connection.channel() as channel:
+        channel.basic_reject(wait_for("the message", lambda: channel.basic_get("theirs")).delivery_tag, requeue=False)
+    shop.expect(UNROUTED, 1)
+    shop.request("POST", "bindings", "e/orders/q/invoices", routing_key="theirs")
+    assert "Sent again: 1." in shop.dead_letters("retry --reason unrouted --yes")
+    shop.expect("invoices", 1)
 
 
 def test_doctor_reports_changes_by_hand(shop: Shop) -> None:

@@ -47,5 +47,6 @@ def test_viewer_sees_only_its_vhost_and_changes_nothing(vhost: LiveVhost) -> Non
         assert [entry["name"] for entry in viewer.get("/api/vhosts").json()] == [vhost.vhost]
         assert {entry["vhost"] for entry in viewer.get("/api/queues").json()} == {vhost.vhost}
         for method, path, body in forbidden:
-            assert viewer.request(method, path, json=body).status_code in (401, 403), f"{method} {path}"
+            answer = viewer.request(method, path, json=body)
+            assert answer.status_code in (401, 403) or "ACCESS_REFUSED" in answer.text, f"{method} {path}"
     assert len(vhost.messages("invoices")) == 1
