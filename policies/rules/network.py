@@ -183,13 +183,14 @@ def limit_open_rules(policy: Resource, **named: list[str]) -> Violations:
     *SERVICES,
     *LISTENERS,
     remedy="Make it a ClusterIP, or add it to the setting services in policies/<stack>.json",
-    services=Setting([], "Services and custom resources that may have a LoadBalancer or NodePort, as namespace/name"),
+    services=Setting(
+        [],
+        "Services and custom resources that may have a LoadBalancer or NodePort, as namespace/name; an internal load "
+        "balancer that serves only AMQP over TLS to specific ranges needs no entry",
+    ),
 )
 def forbid_public_services(service: Resource, services: list[str]) -> Violations:
-    """Only listed Services are exposed outside the cluster, including those that an operator creates.
-
-    An internal load balancer needs no entry if it serves only AMQP over TLS, and only to specific address ranges.
-    """
+    """Only listed Services are exposed outside the cluster, including those that an operator creates."""
     if not service.is_property_known("metadata.namespace"):
         services = [pattern.rpartition("/")[2] for pattern in services]
     is_listed = is_named(service.full_name, services) or is_private_amqp_load_balancer(service)
