@@ -184,7 +184,7 @@ def test_invalid_accept_is_refused(accept, text: str) -> None:
 def test_route_may_span_components_in_any_order(order, vhost) -> None:
     parts = [(EVENTS, ORDERS), (DEAD, PARKED), (replace(DEAD, existing=True), REFUNDS)]
     stack = record(lambda: [team(f"team{number}", *parts[number], vhost=vhost("shop")) for number in order])
-    assert len(stack.of_kind("Queue")) == 3
+    assert len(stack.of_kind("Queue")) == 4
 
 
 def test_mistake_that_spans_components_is_refused() -> None:
