@@ -25,8 +25,13 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help run dev scan stop logs accuracy install up down preview render test test-slow lint-quietly older-releases smoke test-cluster dev-cluster-tests journey test-long test-all images environment unit containers next-broker plans previews manifests aws opentofu sbom chaos bench bench-model bench-search compare lint lint-python lint-macos lint-workflows privileged-tools application lock settings vectors proto browser checkov preflight python
 
-help: ## Show this list
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 14
+# `make help` lists each target that has a `##` comment, under the `##@` heading above it.
+help:
+	@awk '/^##@ / { printf "%s%s:\n", groups++ ? "\n" : "", substr($$0, 5) } \
+	/^[a-z-]+:.*## / { name = $$0; sub(/:.*/, "", name); sub(/.*## /, ""); split($$0, parts, ": make "); \
+	printf "  %-16s%s\n", name, parts[1]; if (2 in parts) printf "%20smake %s\n", "", parts[2] }' Makefile
+
+##@ Run, test and deploy
 
 run: python ## Start the application in containers, without Kubernetes: make run [API_PORT=8000] [MODEL=stand-in]
 	@$(PYTHON) -m eco2 run
@@ -61,12 +66,12 @@ install: python $(VENV)/deployable ## Prepare this checkout for plain `pulumi`, 
 	@echo 'Next: source $(RUN)/activate && eco2 setup --stack $(STACK) && pulumi up --stack $(STACK)'
 
 up: preflight $(VENV)/deployable ## Start the lab (Kubernetes on this machine), and deploy the stack: make up [STACK=dev]
-	@$(RUN)/python -m eco2 up --stack $(STACK)
+	@$(RUN)/python -m eco2 lab up --stack $(STACK)
 
 down: ## Remove the lab and its data, even if another checkout started it
-	@$(PYTHON) -m eco2 down
+	@$(PYTHON) -m eco2 lab down
 
-preview: $(VENV)/deployable ## Show what a stack would create or change, without a cluster: make preview [STACK=dev|prod] [BASE=main] [OPTIONS=--allow-data-loss]
+preview: $(VENV)/deployable ## Show what a stack would create or change, without a cluster: make preview [STACK=dev] [BASE=main] [OPTIONS=--allow-data-loss]
 	@$(RUN)/python -m eco2 preview --stack $(STACK) $(if $(BASE),--base='$(BASE)') $(OPTIONS)
 BASE :=
 
@@ -85,123 +90,7 @@ test: python ## Run ruff and the quick unit tests, then `make smoke` if a contai
 	"Skipped: the end-to-end scan, because $$problem" 'To run it: make smoke'; fi
 	@printf '%s\n' '' 'Before a pull request, also run the type check and the slow unit tests: make lint test-slow'
 
-lint-quietly: $(VENV)/installed
-	@$(RUN)/ruff check --quiet .
-	@$(RUN)/ruff format --quiet --check .
-
-test-slow: ## Run the unit tests that record further stacks or start many processes, which `make test` skips
-	@$(MAKE) --no-print-directory unit FOLDERS=tests/slow WHICH='not older_release and not privileged'
-
-older-releases: ## Test compatibility with earlier releases, which `make test` skips
-	@$(MAKE) --no-print-directory unit FOLDERS=tests/slow WHICH='older_release and not privileged'
-
-smoke: $(VENV)/installed ## Test scans from end to end, in containers
-	@$(SMOKE)
-SMOKE := $(RUN)/pytest tests/containers/test_scan.py
-
-test-cluster: preflight ## Run the tests that need root, Go, Kubernetes or Pulumi: make test-cluster [ONLY=network,tls] [RABBITMQ=next]
-	@$(MAKE) --no-print-directory --jobs=2 images environment $(if $(ONLY),,opentofu)
-	@$(if $(ONLY),,$(MAKE) --no-print-directory unit WHICH=privileged)
-	@$(MAKE) --no-print-directory dev-cluster-tests $(if $(ONLY),,$(SIDE_BY_SIDE) manifests previews aws)
-	@$(if $(ONLY)$(MARK),,$(MAKE) --no-print-directory journey)
-	@$(RUN)/pytest --durations=15 $(MARK) --stack=prod $(call files,cluster) $(OR_NONE)
-	@$(if $(MARK),,$(RUN)/pytest --durations=15 --stack=prod --high-availability $(call files,cluster) $(OR_NONE))
-# A file in ONLY may have tests for only one stack. pytest exits with code 5 if it selects no test.
-OR_NONE = $(if $(ONLY),|| [ $$? = 5 ])
-
-# These tests often wait for pods, so the tests that need no lab run beside them.
-JOURNEY := tests/cluster/test_journey.py
-dev-cluster-tests: $(VENV)/installed
-	@$(RUN)/pytest --durations=15 $(MARK) $(call files,cluster) $(if $(ONLY),,--ignore=$(JOURNEY)) $(OR_NONE)
-
-journey: $(VENV)/installed
-	@$(RUN)/pytest --durations=5 $(JOURNEY)
-
-# When called directly, `unit` and `containers` run every test that the current user has the privileges for.
-IS_ROOT := $(filter 0,$(shell id -u))
-WHICH := $(if $(IS_ROOT),,not privileged)
-CHOSEN = $(if $(WHICH),-m '$(WHICH)$(if $(MARK), and not long)',$(MARK))
-# The version of make on macOS lacks --output-sync.
-SIDE_BY_SIDE := --jobs=2 $(if $(filter output-sync,$(.FEATURES)),--output-sync=target)
-
-test-long: preflight $(VENV)/installed ## Run the long tests that have not passed yet: make test-long [ONLY=routes,redis:ha] [MINUTES=60] [AGAIN=yes]
-	@$(if $(filter 0,$(MINUTES)),,$(MAKE) --no-print-directory --silent --jobs=2 $(LONG_TOOLS))
-	@$(RUN)/python -m tests.long --only='$(ONLY)' $(if $(MINUTES),--minutes='$(MINUTES)') $(if $(filter yes,$(AGAIN)),--again)
-# These are built first, so that they do not count towards the time limit of a piece.
-LONG_TOOLS := images application browser privileged-tools checkov opentofu $(VENV)-ministack/installed
-
-test-all: lint ## Run all tests, including the long ones
-	@$(MAKE) --no-print-directory application test test-slow older-releases containers next-broker test-cluster test-long AGAIN=yes
-
-# Expands to the folder's test files that ONLY names, or to the whole folder.
-files = $(if $(ONLY),$(foreach subject,$(subst $(COMMA), ,$(ONLY)),tests/$1/test_$(subject).py),tests/$1)
-COMMA := ,
-
-# The first build of the programs and images takes about 15 minutes. It needs no Python environment, so the downloads
-# run in parallel with it. Linters and tests wait, because the build saturates a 2-core machine.
-images: preflight
-	@$(PYTHON) -m eco2 images
-
-environment: $(VENV)/installed browser ## Install the test tools into .venv, without running tests
-
-# Builds the images in advance for Podman. Docker builds and pulls them on demand.
-application: python
-	@$(PYTHON) -m eco2._cli.containers.engine
-
-# The tests of a file run in one process, because they share fixtures.
-BY_FILE := --dist=loadfile
-
-# Every core has a process, so numpy's threads would only spin while they wait for each other.
-unit: $(VENV)/installed $(if $(filter not,$(WHICH)),,privileged-tools) ## Run all unit tests, quick and slow, which need no containers
-	@OPENBLAS_NUM_THREADS=1 $(RUN)/pytest --durations=5 --numprocesses=auto --maxprocesses=4 $(BY_FILE) $(CHOSEN) $(FOLDERS)
-FOLDERS := tests/unit tests/slow
-
-privileged-tools: $(RUN)/promtool
-	@$(PYTHON) -m lab.packages iproute2 nftables
-
-# Each process starts its own application. The tests mostly wait, so there can be more processes than cores.
-# tests/containers/conftest.py orders the files.
-containers: $(VENV)/installed browser ## Test the application in containers: make containers [ONLY=scan,page] [RABBITMQ=next]
-	@$(RUN)/pytest --durations=15 --numprocesses=3 $(BY_FILE) --no-loadscope-reorder $(CHOSEN) $(call files,containers)
-# A file that ONLY names runs whole, because all of its tests may be long.
-MARK := $(if $(ONLY),,-m 'not long')
-
-next-broker: $(VENV)/installed ## Test scans, Vhost, the broker's settings and `eco2 check` on the lab's newest RabbitMQ
-	@$(RUN)/pytest --rabbitmq=next $(CHOSEN) $(patsubst %,tests/containers/test_%.py,scan routing_model definitions_loader broker_settings vhost vhost_commands vhost_viewer)
-
-plans: previews manifests ## Test the previews and rendered objects of both stacks, without the lab
-
-previews: $(VENV)/installed
-	@$(RUN)/pytest $(MARK) tests/preview
-
-manifests: $(VENV)/installed $(if $(MARK),,checkov)
-	@$(RUN)/pytest $(MARK) tests/render
-
-aws: $(VENV)/installed opentofu $(if $(MARK),,$(VENV)-ministack/installed) ## Validate prod's AWS resources with Terraform's provider, as root; MARK= adds an emulator: make aws [MARK=]
-	@$(RUN)/pytest $(MARK) tests/aws
-
-opentofu:
-	@$(PYTHON) -m lab.packages iproute2
-	@$(PYTHON) -m tests.aws.programs
-
-sbom: $(VENV)/installed ## Write the app image's software bill of materials (CycloneDX): make sbom [OUT=.lab/sbom/app.cdx.json]
-	@$(RUN)/python -m eco2 sbom $(if $(OUT),--out '$(OUT)')
-
-chaos: preflight $(VENV)/installed ## Inject faults into the lab's prod stack under load, and count losses: make chaos [ONLY=network-cut,redis-kill] [RABBITMQ=next]
-	@$(RUN)/python -m eco2 chaos --only '$(ONLY)'
-
-bench: preflight $(VENV)/installed $(VENV)-bench/installed ## Benchmark the stack and its alternatives in the lab: make bench [ONLY=chain,burst]
-	@$(RUN)/python -m tests.bench $(ONLY)
-
-bench-model: $(VENV)/installed $(VENV)-model-peers/installed ## Benchmark the built-in model beside torch and OpenVINO: make bench-model [OPTIONS=--threads=2]
-	@$(RUN)/python -m tests.bench.model $(OPTIONS)
-
-bench-search: $(VENV)/installed ## Measure the CPU time of the item search
-	@$(RUN)/python -m tests.bench.search
-
-compare: $(VENV)/installed ## Compare the CPU time of a scan with another commit's, in containers: make compare [WITH=HEAD]
-	@$(RUN)/python -m tests.bench.compare $(WITH)
-WITH := HEAD
+##@ Check a change
 
 HAS_GO := $(shell command -v go)
 lint: lint-python lint-macos $(if $(HAS_GO),lint-workflows) ## Check style, types, import rules and, if Go is installed, the GitHub workflows
@@ -228,6 +117,132 @@ lint-macos: $(VENV)/installed
 lint-workflows: $(RUN)/actionlint
 	@$(RUN)/actionlint -shellcheck= -pyflakes=
 
+lint-quietly: $(VENV)/installed
+	@$(RUN)/ruff check --quiet .
+	@$(RUN)/ruff format --quiet --check .
+
+test-slow: ## Run the slow unit tests, which `make test` skips
+	@$(MAKE) --no-print-directory unit FOLDERS=tests/slow WHICH='not older_release and not privileged'
+
+older-releases: ## Test compatibility with earlier releases, which `make test` skips
+	@$(MAKE) --no-print-directory unit FOLDERS=tests/slow WHICH='older_release and not privileged'
+
+smoke: $(VENV)/installed ## Test scans from end to end, in containers
+	@$(SMOKE)
+SMOKE := $(RUN)/pytest tests/containers/test_scan.py
+
+# When called directly, `unit` and `containers` run every test that the current user has the privileges for.
+IS_ROOT := $(filter 0,$(shell id -u))
+WHICH := $(if $(IS_ROOT),,not privileged)
+CHOSEN = $(if $(WHICH),-m '$(WHICH)$(if $(MARK), and not long)',$(MARK))
+# The version of make on macOS lacks --output-sync.
+SIDE_BY_SIDE := --jobs=2 $(if $(filter output-sync,$(.FEATURES)),--output-sync=target)
+
+# The tests of a file run in one process, because they share fixtures.
+BY_FILE := --dist=loadfile
+
+# Every core has a process, so numpy's threads would only spin while they wait for each other.
+unit: $(VENV)/installed $(if $(filter not,$(WHICH)),,privileged-tools) ## Run all unit tests, quick and slow, which need no containers
+	@OPENBLAS_NUM_THREADS=1 $(RUN)/pytest --durations=5 --numprocesses=auto --maxprocesses=4 $(BY_FILE) $(CHOSEN) $(FOLDERS)
+FOLDERS := tests/unit tests/slow
+
+privileged-tools: $(RUN)/promtool
+	@$(PYTHON) -m lab.packages iproute2 nftables
+
+# Each process starts its own application. The tests mostly wait, so there can be more processes than cores.
+# tests/containers/conftest.py orders the files.
+containers: $(VENV)/installed browser ## Test the application in containers: make containers [ONLY=scan,page] [RABBITMQ=next]
+	@$(RUN)/pytest --durations=15 --numprocesses=3 $(BY_FILE) --no-loadscope-reorder $(CHOSEN) $(call files,containers)
+# A file that ONLY names runs whole, because all of its tests may be long.
+MARK := $(if $(ONLY),,-m 'not long')
+
+next-broker: $(VENV)/installed ## Test scans, Vhost, the broker's settings and `eco2 check` on the RabbitMQ series of Debian testing
+	@$(RUN)/pytest --rabbitmq=next $(CHOSEN) $(patsubst %,tests/containers/test_%.py,scan routing_model definitions_loader broker_settings vhost vhost_commands vhost_viewer)
+
+##@ Test deployments (most need root on Debian, and Go)
+
+test-cluster: preflight ## Run the tests that need root, Go, Kubernetes or Pulumi: make test-cluster [ONLY=network,tls] [RABBITMQ=next]
+	@$(MAKE) --no-print-directory --jobs=2 images environment $(if $(ONLY),,opentofu)
+	@$(if $(ONLY),,$(MAKE) --no-print-directory unit WHICH=privileged)
+	@$(MAKE) --no-print-directory dev-cluster-tests $(if $(ONLY),,$(SIDE_BY_SIDE) manifests previews aws)
+	@$(if $(ONLY)$(MARK),,$(MAKE) --no-print-directory journey)
+	@$(RUN)/pytest --durations=15 $(MARK) --stack=prod $(call files,cluster) $(OR_NONE)
+	@$(if $(MARK),,$(RUN)/pytest --durations=15 --stack=prod --high-availability $(call files,cluster) $(OR_NONE))
+# A file in ONLY may have tests for only one stack. pytest exits with code 5 if it selects no test.
+OR_NONE = $(if $(ONLY),|| [ $$? = 5 ])
+
+# These tests often wait for pods, so the tests that need no lab run beside them.
+JOURNEY := tests/cluster/test_journey.py
+dev-cluster-tests: $(VENV)/installed
+	@$(RUN)/pytest --durations=15 $(MARK) $(call files,cluster) $(if $(ONLY),,--ignore=$(JOURNEY)) $(OR_NONE)
+
+journey: $(VENV)/installed ## Test that a new user can deploy an app and roll it back, in a new lab
+	@$(RUN)/pytest --durations=5 $(JOURNEY)
+
+# Expands to the folder's test files that ONLY names, or to the whole folder.
+files = $(if $(ONLY),$(foreach subject,$(subst $(COMMA), ,$(ONLY)),tests/$1/test_$(subject).py),tests/$1)
+COMMA := ,
+
+plans: previews manifests ## Test the previews and rendered objects of both stacks, without the lab
+
+previews: $(VENV)/installed
+	@$(RUN)/pytest $(MARK) tests/preview
+
+manifests: $(VENV)/installed $(if $(MARK),,checkov)
+	@$(RUN)/pytest $(MARK) tests/render
+
+aws: $(VENV)/installed opentofu $(if $(MARK),,$(VENV)-ministack/installed) ## Validate prod's AWS resources with Terraform's provider, as root; MARK= adds an emulator: make aws [MARK=]
+	@$(RUN)/pytest $(MARK) tests/aws
+
+opentofu:
+	@$(PYTHON) -m lab.packages iproute2
+	@$(PYTHON) -m tests.aws.programs
+
+chaos: preflight $(VENV)/installed ## Inject faults into the lab's prod stack under load, and count losses: make chaos [ONLY=network-cut,redis-kill] [RABBITMQ=next]
+	@$(RUN)/python -m eco2 lab chaos --only '$(ONLY)'
+
+test-long: preflight $(VENV)/installed ## Run the long tests that have not passed yet: make test-long [ONLY=routes,redis:ha] [MINUTES=60] [AGAIN=yes]
+	@$(if $(filter 0,$(MINUTES)),,$(MAKE) --no-print-directory --silent --jobs=2 $(LONG_TOOLS))
+	@$(RUN)/python -m tests.long --only='$(ONLY)' $(if $(MINUTES),--minutes='$(MINUTES)') $(if $(filter yes,$(AGAIN)),--again)
+# These are built first, so that they do not count towards the time limit of a piece.
+LONG_TOOLS := images application browser privileged-tools checkov opentofu $(VENV)-ministack/installed
+
+test-all: lint ## Run all tests, including the long ones
+	@$(MAKE) --no-print-directory application test test-slow older-releases containers next-broker test-cluster test-long AGAIN=yes
+
+##@ Measure performance
+
+bench: preflight $(VENV)/installed $(VENV)-bench/installed ## Benchmark the stack and its alternatives in the lab: make bench [ONLY=chain,burst]
+	@$(RUN)/python -m tests.bench $(ONLY)
+
+bench-model: $(VENV)/installed $(VENV)-model-peers/installed ## Benchmark the built-in model beside torch and OpenVINO: make bench-model [OPTIONS=--threads=2]
+	@$(RUN)/python -m tests.bench.model $(OPTIONS)
+
+bench-search: $(VENV)/installed ## Measure the CPU time of the item search
+	@$(RUN)/python -m tests.bench.search
+
+compare: $(VENV)/installed ## Compare the CPU time of a scan with another commit's, in containers: make compare [WITH=HEAD]
+	@$(RUN)/python -m tests.bench.compare $(WITH)
+WITH := HEAD
+
+##@ Build in advance
+
+# The build needs no Python environment, so the downloads run in parallel with it. Linters and tests wait, because the
+# build saturates a 2-core machine.
+images: preflight ## Build the lab's programs and images, without starting it
+	@$(PYTHON) -m eco2 lab images
+
+environment: $(VENV)/installed browser ## Install the test tools into .venv, without running tests
+
+# Docker builds and pulls the images on demand.
+application: python ## Build the application's images for Podman, without starting them
+	@$(PYTHON) -m eco2._cli.containers.engine
+
+##@ Generate files
+
+sbom: $(VENV)/installed ## Write the app image's software bill of materials (CycloneDX): make sbom [OUT=.lab/sbom/app.cdx.json]
+	@$(RUN)/python -m eco2 sbom $(if $(OUT),--out '$(OUT)')
+
 lock: $(VENV)/deployable ## Regenerate the lock files, and keep their pins unless you upgrade them: make lock [UPGRADE=all|fastapi,redis] [DAYS=7]
 	@$(RUN)/python -m lab.lockfiles --upgrade='$(UPGRADE)' --days='$(DAYS)'
 	@$(PYTHON) -m lab.packages maven
@@ -238,7 +253,7 @@ UPGRADE :=
 # An upgrade skips the releases of this many recent days, like Dependabot (.github/dependabot.yml).
 DAYS := 7
 
-settings: $(VENV)/installed ## Write docs/reference/settings.md, the table of all settings, from Pulumi.yaml
+settings: $(VENV)/installed ## Regenerate only the reference page of settings, from Pulumi.yaml
 	@$(RUN)/python -m eco2.infra.config.page
 
 vectors: $(VENV)/installed ## Regenerate the vectors of the built-in model's prompts: make vectors [MODEL_WEIGHTS=dir]

@@ -181,7 +181,7 @@ def remove_conflicting_lab(checkout: Checkout, options: UpOptions) -> None:
         if not options.take_over:
             raise CliError(
                 f"a lab of {record.checkout} is running on this machine; "
-                f"take it down first ({checkout.command('down')}), or take over with --take-over"
+                f"take it down first ({checkout.command('lab down')}), or take over with --take-over"
             )
         say(f"taking over from the lab of {record.checkout}")
         take_down(record)

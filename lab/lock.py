@@ -15,6 +15,6 @@ def hold_machine_lock() -> Iterator[None]:
             lock.bind("\0eco2-lab")
         except OSError:
             raise CliError(
-                "another `up` or `down` of the lab is running on this machine, or a `deploy` to it"
+                "another `eco2 lab up` or `eco2 lab down` is running on this machine, or an `eco2 deploy` to the lab"
             ) from None
         yield

@@ -1,4 +1,4 @@
-"""Lists, inspects, requeues, archives, restores and purges dead letters."""
+"""Lists, shows, retries, discards, archives and restores dead letters."""
 
 import argparse
 import logging
@@ -34,8 +34,8 @@ from app.state.record import Reason
 from app.state.reopening import ReopeningStore
 
 _EPILOG = """\
-In the cluster:
-  kubectl --context NAME -n scan exec -it deploy/reward-worker -- python -m app.deadletters list
+For a stack, use `eco2 dead-letters`, which runs this command in a pod. After `make run`:
+  python3 -m eco2 compose exec reward-worker python -m app.deadletters list
 
 Commands that move or delete messages do a dry run unless you pass --yes. Interrupting a command loses nothing,
 because a message leaves its queue only after the broker has confirmed the copy.
@@ -99,7 +99,7 @@ def _build_parser() -> argparse.ArgumentParser:
         "--limit", type=_parse_count, default=1, help="maximum number of messages (default: %(default)s)"
     )
     for name, action in ACTIONS.items():
-        parents = [filters, archived] if name == "purge" else [filters]
+        parents = [filters, archived] if name == "discard" else [filters]
         action_parser = commands.add_parser(name, parents=parents, help=action.purpose, description=action.purpose)
         action_parser.set_defaults(archived=name == "restore")
         action_parser.add_argument("--all", action="store_true", help="select all messages; required without a filter")
@@ -196,7 +196,7 @@ def _run_action(action: Action, pages: Iterable[Page], scans: ReopeningStore) ->
                 if refusal:
                     _print_line(f"{_format_row(letter)}  → refused: {refusal}")
     finally:
-        _print_line(f"{done} letters {action.past_participle}, {refused} refused")
+        _print_line(f"{done} dead letters {action.past_participle}, {refused} refused")
     return done, refused
 
 
@@ -221,7 +221,7 @@ def _print_messages(args: argparse.Namespace, letters: Iterable[DeadLetter], sca
             _print_line(f"and {count - _PLANS_SHOWN} more")
         if keys and not args.selection:
             sys.stderr.write(f"{describe_dry_run(keys)}\n")
-        _print_line(f"would {args.command} {count} letters: nothing is done without --yes")
+        _print_line(f"would {args.command} {count} dead letters: nothing is done without --yes")
     return count
 
 

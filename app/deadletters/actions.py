@@ -79,8 +79,8 @@ class Action:
             yield letter, None if is_taken else "the target queue is full"
 
 
-def _plan_requeue(letter: DeadLetter, reopen: Reopen) -> Decision:
-    """Decides how to requeue a message.
+def _plan_retry(letter: DeadLetter, reopen: Reopen) -> Decision:
+    """Decides how to retry a message.
 
     A failed scan is reopened at the failed step. Its dead letter is deleted, or the step would run twice.
     """
@@ -101,12 +101,13 @@ def _plan_requeue(letter: DeadLetter, reopen: Reopen) -> Decision:
 
 
 ACTIONS = {
-    "requeue": Action(
-        "requeued",
+    "retry": Action(
+        "retried",
         "move messages back to their work queue, and reopen failed scans",
-        _plan_requeue,
-        "opens its scan again",
+        _plan_retry,
+        "reopens its scan",
     ),
+    "discard": Action("discarded", "delete messages permanently", lambda *_: None, "discard"),
     "archive": Action(
         "archived", "move messages to the archive for 30 days", lambda letter, _: copy_for_archive(letter)
     ),
@@ -115,7 +116,6 @@ ACTIONS = {
         "move archived messages back to their dead-letter queue",
         lambda letter, _: copy_for_dead_letter_queue(letter),
     ),
-    "purge": Action("deleted", "delete messages permanently", lambda *_: None, "deleted for good"),
 }
 
 

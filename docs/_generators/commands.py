@@ -5,10 +5,11 @@ It does not use argparse's formatter, whose output depends on the Python version
 
 import re
 from argparse import REMAINDER, SUPPRESS, Action, ArgumentParser, _SubParsersAction
-from collections.abc import Collection, Iterable, Iterator
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 
-from eco2._cli.main import GROUPS, parser
+from eco2._cli.main import GROUPS, get_subcommands, parser
 
 ROOT = Path(__file__).parents[2]
 PAGE = ROOT / "docs" / "reference" / "commands.md"
@@ -18,66 +19,74 @@ _INTRODUCTION = """\
 
 # Commands
 
-This page lists the commands of `eco2` and the [make targets](#make-targets) of a checkout. To get the `eco2` command,
-[install the package](../how-to/install.md). In a checkout, `.venv/bin/python -m eco2` runs the same commands.
-
-`eco2 --version` prints the version, and `eco2 COMMAND --help` prints a command's options."""
+To get the `eco2` command, [install the package](../how-to/install.md), or run `make install` in a checkout and activate
+`.venv`. `eco2` lists the commands, and `eco2 COMMAND --help` prints a command's options."""
+_MAKE_INTRODUCTION = "Run these in the root of a checkout. `make help` also lists the targets for contributors."
 _TARGET = re.compile(r"(?m)^([a-z-]+):.*## (.*?)(?:: (make \1 .*))?$")
+
+_Row = tuple[str, str]
+"""An argument's usage and its description."""
 
 
 def render_page() -> str:
     """Returns the page's Markdown."""
-    commands = _subcommands(parser())
-    overview = (
-        (f"[`eco2 {name}`](#eco2-{name})", _escape_text(str(command.description).partition("\n")[0]))
-        for name, command in commands.items()
-    )
-    blocks = [_INTRODUCTION, _format_table("Command", overview)]
+    commands = get_subcommands(parser())
+    shared = _list_shared_rows(commands.values())
+    blocks = [_INTRODUCTION, "Several commands share these options:", _format_list(shared)]
     for title, names in GROUPS.items():
         blocks.append(f"## {title}")
         for name in names:
-            blocks += _command_section(f"eco2 {name}", commands[name], level=3)
-    blocks += ["## Make targets", "Run these in the root of a checkout.", _format_table("Target", _makefile_targets())]
+            blocks += _command_section(f"eco2 {name}", commands[name], shared)
+    blocks += ["## Make targets", _MAKE_INTRODUCTION, _format_list(_makefile_targets())]
     return "\n\n".join(blocks) + "\n"
 
 
-def _subcommands(command: ArgumentParser) -> dict[str, ArgumentParser]:
-    return next((dict(action.choices) for action in command._actions if isinstance(action, _SubParsersAction)), {})
-
-
 def _command_section(
-    name: str, command: ArgumentParser, level: int, listed: Collection[tuple[str, str]] = ()
+    name: str, command: ArgumentParser, shared: Collection[_Row], inherited: Collection[_Row] = ()
 ) -> Iterator[str]:
-    """The options that all subcommands have are listed once, with their parent. ``listed`` has those rows."""
-    yield f"{'#' * level} `{name}`"
+    """Describes a command. It only names the ``shared`` options, and omits those that it has ``inherited``."""
+    yield f"{'#' * (len(name.split()) + 1)} `{name}`"
     yield _escape_text(str(command.description).strip())
     if example := (command.epilog or "").removeprefix(f"example: {command.prog}").strip():
         yield f"Example: `{name} {example}`"
     positionals, options, *groups = command._action_groups
-    shared = _list_shared_rows(_subcommands(command).values())
-    own = _option_rows([*positionals._group_actions, *options._group_actions])
-    if rows := [row for row in own if row not in listed]:
-        yield _format_table("Argument", rows)
-    if shared:
-        yield _format_table("Argument after any subcommand", shared)
-    for group in groups:
+    rows = [row for row in _option_rows([*positionals._group_actions, *options._group_actions]) if row not in inherited]
+    if own := [row for row in rows if row not in shared]:
+        yield _format_list(own)
+    if names := [re.split("[ ,]", row[0])[0] for row in rows if row in shared]:
+        yield f"Shared options: `{'`, `'.join(names)}`."
+    for group in (group for group in groups if group._group_actions):
         yield f"**{str(group.title).capitalize()}.** {_escape_text(group.description or '')}".rstrip()
-        yield _format_table("Argument", _option_rows(group._group_actions))
-    for word, subcommand in _subcommands(command).items():
-        yield from _command_section(f"{name} {word}", subcommand, level + 1, shared)
+        yield _format_list(_option_rows(group._group_actions))
+    yield from _subcommand_sections(name, get_subcommands(command), shared)
 
 
-def _list_shared_rows(commands: Iterable[ArgumentParser]) -> list[tuple[str, str]]:
-    tables = [_option_rows(command._actions) for command in commands]
-    return [row for row in tables[0] if all(row in table for table in tables)] if tables else []
+def _subcommand_sections(name: str, commands: Mapping[str, ArgumentParser], shared: Collection[_Row]) -> Iterator[str]:
+    rows = [row for row in _list_shared_rows(commands.values()) if row not in shared]
+    common = [row for row in rows if all(row in _collect_rows(command) for command in commands.values())]
+    if common:
+        yield from ("Every action takes these options:", _format_list(common))
+    if others := [row for row in rows if row not in common]:
+        yield from ("Some actions share these options:", _format_list(others))
+    for word, command in commands.items():
+        yield from _command_section(f"{name} {word}", command, [*shared, *others], common)
 
 
-def _option_rows(actions: Iterable[Action]) -> list[tuple[str, str]]:
+def _list_shared_rows(commands: Iterable[ArgumentParser]) -> list[_Row]:
+    counts = Counter(row for command in commands for row in _collect_rows(command))
+    return [row for row, count in counts.items() if count > 1]
+
+
+def _collect_rows(command: ArgumentParser) -> list[_Row]:
+    """Returns the arguments of a command and of its subcommands, without duplicates."""
+    members = (command, *get_subcommands(command).values())
+    return list(dict.fromkeys(row for member in members for row in _option_rows(member._actions)))
+
+
+def _option_rows(actions: Iterable[Action]) -> list[_Row]:
     shown = (action for action in actions if action.help != SUPPRESS and action.dest != "help")
     return [
-        (_format_code(_format_usage(action)), _format_help(action))
-        for action in shown
-        if not isinstance(action, _SubParsersAction)
+        (_format_usage(action), _format_help(action)) for action in shown if not isinstance(action, _SubParsersAction)
     ]
 
 
@@ -92,21 +101,15 @@ def _format_help(action: Action) -> str:
     return f"{text} (required)" if action.required and action.option_strings else text
 
 
-def _makefile_targets() -> Iterator[tuple[str, str]]:
-    for name, purpose, usage in _TARGET.findall((ROOT / "Makefile").read_text("utf-8")):
-        yield _format_code(usage or f"make {name}"), _escape_text(purpose)
+def _makefile_targets() -> Iterator[_Row]:
+    """Yields the first group of `make help`, which has the targets for users."""
+    group = (ROOT / "Makefile").read_text("utf-8").split("\n##@ ")[1]
+    for name, purpose, usage in _TARGET.findall(group):
+        yield usage or f"make {name}", _escape_text(purpose)
 
 
-def _format_table(heading: str, rows: Iterable[tuple[str, str]]) -> str:
-    return "\n".join(
-        f"| {left} | {right.replace('|', '&#124;')} |"
-        for left, right in [(heading, "Description"), ("---", "---"), *rows]
-    )
-
-
-def _format_code(text: str) -> str:
-    """GitHub and MkDocs escape a pipe in a table's code span differently, so this uses HTML for it."""
-    return f"<code>{text.replace('|', '&#124;')}</code>" if "|" in text else f"`{text}`"
+def _format_list(rows: Iterable[_Row]) -> str:
+    return "\n".join(f"- `{usage}`: {description}" for usage, description in rows)
 
 
 def _escape_text(text: str) -> str:

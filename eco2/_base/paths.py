@@ -51,9 +51,9 @@ class Checkout:
         """The user's folder, which holds settings, passwords and the lab's data."""
         return self.called_in or self.root
 
-    def command(self, verb: str) -> str:
-        """Return the command that the user would type for ``verb``."""
-        return f"eco2 {verb}" if self.called_in else f"make {verb}"
+    def command(self, words: str) -> str:
+        """Return what the user would type for ``eco2 WORDS``. Its make target is named after the last word."""
+        return f"eco2 {words}" if self.called_in else f"make {words.split()[-1]}"
 
     @property
     def project(self) -> Path:

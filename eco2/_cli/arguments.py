@@ -7,9 +7,9 @@ from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
 
 
-def add_stack_options(parser: ArgumentParser, which: str = "any stack that has a Pulumi.<stack>.yaml") -> None:
+def add_stack_options(parser: ArgumentParser) -> None:
     """Adds the options of a command that has a Pulumi backend of its own."""
-    add_stack_name(parser, f"the stack to use: {which}")
+    add_stack_name(parser)
     parser.add_argument(
         "--set", action="append", default=[], metavar="KEY=VALUE", help="override a stack setting; can be repeated"
     )
@@ -23,6 +23,16 @@ def add_stack_name(parser: ArgumentParser, purpose: str = "the stack to use") ->
 def add_release_options(parser: ArgumentParser) -> None:
     add_stack_name(parser)
     parser.add_argument("--yes", "-y", action="store_true", help="do not ask for confirmation")
+
+
+def add_api_url(parser: ArgumentParser) -> None:
+    help_text = "the API's address (default: the one that `eco2 run` printed); set TOKEN to send an access token"
+    parser.add_argument("--url", help=help_text)
+
+
+def print_help_by_default(parser: ArgumentParser) -> None:
+    """Makes a command list its subcommands if the user names none."""
+    parser.set_defaults(run=lambda *_: parser.print_help())
 
 
 def parse_stack_name(text: str) -> str:

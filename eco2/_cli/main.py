@@ -5,14 +5,15 @@ import os
 import signal
 import sys
 import tomllib
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from importlib import import_module, metadata
 from pathlib import Path
-from types import FrameType
+from types import FrameType, ModuleType
 
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
 from eco2._base.processes import terminate_all
+from eco2._cli.arguments import print_help_by_default
 
 GROUPS = {
     "Check any RabbitMQ topology": ("check",),
@@ -31,7 +32,7 @@ GROUPS = {
         "render",
         "sbom",
     ),
-    "Run Kubernetes on this machine (the lab)": ("up", "down", "status", "env", "node", "chaos", "images", "tools"),
+    "Run Kubernetes on this machine": ("lab",),
 }
 _INTERRUPTED = 130
 _PIPE_CLOSED = 141
@@ -54,28 +55,45 @@ def parser() -> argparse.ArgumentParser:
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     top.add_argument("--version", action="version", version=f"eco2 {_get_installed_version()}")
-    commands = top.add_subparsers(
-        dest="command", required=True, metavar="COMMAND", prog=program, help=argparse.SUPPRESS
-    )
-    for title, names in GROUPS.items():
+    _add_commands(top, f"{__package__}.commands", GROUPS)
+    return top
+
+
+def _add_commands(parent: argparse.ArgumentParser, package: str, groups: Mapping[str, Sequence[str]]) -> None:
+    print_help_by_default(parent)
+    commands = parent.add_subparsers(metavar="COMMAND", prog=parent.prog, help=argparse.SUPPRESS)
+    for title, names in groups.items():
         lines = []
         for name in names:
-            module = import_module(f".commands.{name.replace('-', '_')}", __package__)
-            example = f"example: {program} {name} {getattr(module, 'EXAMPLE', '')}"
-            command = commands.add_parser(name, description=module.__doc__, epilog=example)
-            command.set_defaults(run=module.run)
-            if hasattr(module, "add_arguments"):
-                module.add_arguments(command)
+            module = import_module(f"{package}.{name.replace('-', '_')}")
+            _set_up_command(commands.add_parser(name, description=module.__doc__), module)
             lines.append(f"{name:<15}" + str(module.__doc__).partition("\n")[0])
-        top.add_argument_group(title, "\n".join(lines))
-    return top
+        parent.add_argument_group(title, "\n".join(lines))
+
+
+def _set_up_command(command: argparse.ArgumentParser, module: ModuleType) -> None:
+    if hasattr(module, "COMMANDS"):
+        command.usage = "%(prog)s [--help] COMMAND ..."
+        command.formatter_class = argparse.RawDescriptionHelpFormatter
+        _add_commands(command, module.__name__, {"commands": module.COMMANDS})
+        return
+    command.epilog = f"example: {command.prog} {getattr(module, 'EXAMPLE', '')}"
+    command.set_defaults(run=module.run)
+    if hasattr(module, "add_arguments"):
+        module.add_arguments(command)
+
+
+def get_subcommands(command: argparse.ArgumentParser) -> dict[str, argparse.ArgumentParser]:
+    """Returns the parsers of a command's direct subcommands, by name."""
+    groups = (action for action in command._actions if isinstance(action, argparse._SubParsersAction))
+    return next((dict(group.choices) for group in groups), {})
 
 
 def main(argv: Sequence[str] | None = None) -> int:
     """Runs one command, and returns the exit code."""
     try:
         try:
-            return _run_command(_parse_arguments(argv))
+            return _run_command(_parse_arguments(sys.argv[1:] if argv is None else argv))
         finally:
             sys.stdout.flush()
     except BrokenPipeError:
@@ -85,11 +103,16 @@ def main(argv: Sequence[str] | None = None) -> int:
         return _PIPE_CLOSED
 
 
-def _parse_arguments(argv: Sequence[str] | None) -> argparse.Namespace:
+def _parse_arguments(argv: Sequence[str]) -> argparse.Namespace:
     top = parser()
+    name = next(iter(argv), "")
+    commands = get_subcommands(top)
+    parents = [command for command in commands.values() if name in get_subcommands(command)]
+    if parents and name not in commands:
+        top.error(f"unknown command {name!r}. Did you mean `{parents[0].prog} {name}`?")
     arguments, unknown = top.parse_known_args(argv)
     if unknown:
-        hint = ". Put -- before the command, as in: eco2 exec -- ls -la" if arguments.command == "exec" else ""
+        hint = ". Put -- before the command, as in: eco2 exec -- ls -la" if name == "exec" else ""
         top.error(f"unrecognized arguments: {' '.join(unknown)}{hint}")
     return arguments
 

@@ -15,7 +15,7 @@ from infra.library.engine.versions import OLDEST_PULUMI, RECOMMENDED_PULUMI
 
 LANGUAGE_HOST = "pulumi-language-python"
 WRAPPER_FOLDER = "pulumi-wrapper"
-"""The folder of the script `pulumi` that `eco2 env` puts on PATH."""
+"""The folder of the script `pulumi` that `eco2 lab env` puts on PATH."""
 WANTED = f"Pulumi {format_version(RECOMMENDED_PULUMI)} or later"
 DOWNLOAD_PAGE = "https://www.pulumi.com/docs/install/"
 
@@ -50,7 +50,7 @@ def _is_installed() -> bool:
 
 
 def _is_lab_engine(engine: Path) -> bool:
-    """Recognize a lab's own engine by its link to the lab's language host. It is on PATH after `eco2 env`."""
+    """Recognize a lab's own engine by its link to the lab's language host. It is on PATH after `eco2 lab env`."""
     return engine.with_name(LANGUAGE_HOST).resolve().parent.match("lab/pulumi/bin")
 
 

@@ -1,6 +1,6 @@
 """Builds missing programs and images in the background.
 
-This module and its imports use only the standard library, because ``python -m eco2 images`` runs while the project's
+This module and its imports use only the standard library, because ``eco2 lab images`` runs while the project's
 environment is still being installed.
 """
 

@@ -1,1 +1,1 @@
-"""`eco2 chaos` injects faults into the lab's prod stack under load."""
+"""`eco2 lab chaos` injects faults into the lab's prod stack under load."""

@@ -38,10 +38,10 @@ def select_faults(only: str) -> list[str]:
 def bring_up() -> None:
     settings = (f"--set={key}={value}" for key, value in HIGH_AVAILABILITY.items())
     up = subprocess.run(
-        [sys.executable, "-m", "eco2._cli.main", "up", "--stack=prod", *settings], cwd=ROOT, check=False
+        [sys.executable, "-m", "eco2._cli.main", "lab", "up", "--stack=prod", *settings], cwd=ROOT, check=False
     )
     if up.returncode:
-        down = Checkout.locate_current().command("down")
+        down = Checkout.locate_current().command("lab down")
         sys.exit(f"prod did not start with highAvailability. If it runs without that setting, run `{down}` first.")
 
 

@@ -71,7 +71,7 @@ def get_broker_node(lab: Lab, pod: str) -> str:
 
 
 def run_node_command(fault: str, name: str) -> None:
-    subprocess.run([sys.executable, "-m", "eco2._cli.main", "node", fault, name], cwd=ROOT, check=True)
+    subprocess.run([sys.executable, "-m", "eco2._cli.main", "lab", "node", fault, name], cwd=ROOT, check=True)
 
 
 def kill_and_wait(lab: Lab, pods: list[Json], kill: Callable[[], None]) -> None:

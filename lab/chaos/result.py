@@ -119,7 +119,7 @@ def list_remarks(result: FaultResult) -> list[str]:
     if result.cpu_percent >= SATURATED_PERCENT:
         remarks.append(
             f"The machine was saturated ({result.cpu_percent}% CPU), which can fail probes and delay recovery. "
-            "Lower the --rate of `eco2 chaos`, or use more cores."
+            "Lower the --rate of `eco2 lab chaos`, or use more cores."
         )
     return remarks
 

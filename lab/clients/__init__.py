@@ -1,1 +1,1 @@
-"""Clients of a running lab, for `eco2 chaos` and the cluster tests. An unmet expectation raises AssertionError."""
+"""Clients of a running lab, for `eco2 lab chaos` and the cluster tests. An unmet expectation raises AssertionError."""

@@ -1,4 +1,4 @@
-"""Installs the packages that only ``eco2 chaos`` and ``eco2 sbom`` need, so that they do not constrain a project."""
+"""Installs the packages that only ``eco2 lab chaos`` and ``eco2 sbom`` need, so that they constrain no project."""
 
 import re
 import sys

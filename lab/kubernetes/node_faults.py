@@ -19,7 +19,7 @@ def kill_node(checkout: Checkout, name: str) -> None:
     """Kill every process of a node at once, without any shutdown."""
     node, record = _find_node(checkout, name)
     if name not in record.node_processes():
-        raise CliError(f"node {name} is not running; start it with: python -m eco2 node start {name}")
+        raise CliError(f"node {name} is not running; start it with: python -m eco2 lab node start {name}")
     first = [record.node_processes()[name].pid]
     cgroups.kill_until_empty(first, lambda: network.find_namespace_processes([node.namespace]), f"node {name}")
 

@@ -26,7 +26,8 @@ _PROMPT = re.compile(r"(?m)^ *\$ (.+?)(?:\s+#\s.*)?$")
 _INLINE = re.compile(r"`([^`]+)`")
 _WHOLE = re.compile(
     r"(?:[A-Z_]+=\S+ )*"
-    r"(aws|curl|deadletters|df|docker|eco2 logs --stack STACK|helm|kind|kubectl|make|pulumi|python3?|rabbitmq[\w-]+|sh)"
+    r"(aws|curl|df|docker|helm|kind|kubectl|make|pulumi|python3?|rabbitmq[\w-]+|sh"
+    r"|eco2 logs --stack STACK|eco2 dead-letters \w+ --stack)"
     r" (?!.*…$)"
 )
 """Matches a program with arguments. A single word is only a name, and a trailing ellipsis marks a partial command."""
@@ -40,7 +41,7 @@ READ_ONLY = re.compile(
     r"|kubectl -n \S+ exec \S+ -- python -m app\.(?!erasure )[\w.]+ (?!.*--yes)"
     r"|kubectl -n scan exec \S+ -- python -m app\.model_client\.trial$"
     r"|eco2 logs --stack STACK "
-    r"|deadletters (?!.*--yes)"
+    r"|eco2 dead-letters \w+ --stack STACK(?!.*--yes)"
     r"|curl -s "
     r"|pulumi (stack output|preview$)"
     r"|python3 -m app\.definitions "
@@ -53,13 +54,10 @@ FORWARDS = re.compile(r"kubectl -n \S+ port-forward ")
 SETS = re.compile(r"pulumi config set")
 """Commands that change only a stack's config file. tests/cluster/test_manual.py runs them on a separate stack."""
 
-DEFINES = re.compile(r"\w+\(\) \{.*\}$")
-"""One-line definitions of shell functions that later commands use."""
-
 SETS_CONTEXT = re.compile(re.escape(SET_CONTEXT.removesuffix(")")) + r"( --stack \w+)?\)$")
 """tests/cluster/docs_reader.py runs this before each kubectl command."""
 
-AUTO_TESTED = (MAKE, READ_ONLY, FORWARDS, SETS, DEFINES, SETS_CONTEXT)
+AUTO_TESTED = (MAKE, READ_ONLY, FORWARDS, SETS, SETS_CONTEXT)
 
 EXEMPT = {
     r"\.venv/bin/python -m tests\.regressions ": "it takes minutes; test_regressions.py runs the same comparison",
@@ -110,7 +108,7 @@ EXEMPT = {
     r"python3 -m eco2 check ": "tests/unit/cli/check runs it, and compares its output with the page",
     r".* \| eco2 check -$": "it needs the reader's own broker or chart; tests/unit/cli/check pipes both formats",
     r"python3 -m eco2$": "it is the name of the command in a checkout",
-    r"eco2 (up --no-deploy|setup .* localhost:5000/eco2)$": "test_own_cluster.py runs these with more flags",
+    r"eco2 (lab up --no-deploy|setup .* localhost:5000/eco2)$": "test_own_cluster.py runs these with more flags",
     r"ollama pull ": "the tests cannot reach Ollama's registry; test_ollama.py imports a smaller model",
     r"llama-server ": "the tests install only Ollama",
     r"cd deploy/prod && cp ": "it opens an interactive editor; test_destroy.py writes the file",

@@ -11,4 +11,4 @@ ON_CLUSTER = (
     "dead-letters list --stack dev",
     "dead-letters retry --stack dev --all --yes",
 )
-WITHOUT_USERS_CLUSTER = ("preview", "render", "up")
+WITHOUT_USERS_CLUSTER = ("preview", "render", "lab up")

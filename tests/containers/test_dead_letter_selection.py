@@ -29,7 +29,6 @@ class Pod:
     exchange: str
     dead_letter_queue: str
     retry: str
-    discard: str
 
     def run(self, typed: str, code: int = 0) -> subprocess.CompletedProcess[str]:
         result = self.execute(typed.split())
@@ -67,7 +66,6 @@ def pod(request: pytest.FixtureRequest, application: Application, tmp_path: Path
             topology.DLX.name,
             topology.dead_letter_queue(topology.VISION.queue),
             retry="archive",
-            discard="purge",
         )
         return
     shop = celery_shop.Shop(application, tmp_path)
@@ -80,16 +78,15 @@ def pod(request: pytest.FixtureRequest, application: Application, tmp_path: Path
         DEAD,
         dead_letter_queue("celery"),
         retry="retry",
-        discard="discard",
     )
     shop.delete()
 
 
 def test_discard_deletes_exactly_the_letters_of_its_dry_run(pod: Pod) -> None:
     ids = pod.add_dead_letters(300)
-    planned = pod.run(f"{pod.discard} --all --limit 3")
+    planned = pod.run("discard --all --limit 3")
     assert sorted(ID.findall(planned.stdout)) == ids[:3]
-    pod.run(f"{pod.discard} --all --yes --selection {planned.stderr.split()[-1]}")
+    pod.run(f"discard --all --yes --selection {planned.stderr.split()[-1]}")
     assert sorted(ID.findall(pod.run("list --limit 1000").stdout)) == ids[3:]
 
 
@@ -101,11 +98,11 @@ def test_limit_moves_the_letters_of_the_dry_run_in_a_long_queue(pod: Pod) -> Non
     assert sorted(ID.findall(planned.stdout)) == ids[:3]
     pod.run(f"{pod.retry} --all --limit 3 --yes")
     assert sorted(ID.findall(pod.run("list --limit 3000").stdout)) == ids[3:]
-    stale = pod.execute([pod.discard, "--all", "--yes", "--selection", planned.stderr.split()[-1]])
+    stale = pod.execute(["discard", "--all", "--yes", "--selection", planned.stderr.split()[-1]])
     assert stale.returncode
     assert "nothing was changed" in stale.stderr
     pod.expect(2997)
-    pod.run(f"{pod.discard} --all --yes")
+    pod.run("discard --all --yes")
     pod.expect(0)
 
 

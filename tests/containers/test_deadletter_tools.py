@@ -111,7 +111,7 @@ def replay_until_granted(broker: Broker, rows: RewardRows, users: list[str]) -> 
     wait_for("all rewards", are_granted, every_seconds=1)
 
 
-def test_requeued_scans_complete_unless_photo_expired(
+def test_retried_scans_complete_unless_photo_expired(
     scans: Scans,
     model: ModelControl,
     broker: Broker,
@@ -127,11 +127,11 @@ def test_requeued_scans_complete_unless_photo_expired(
     wait_for("their dead letters", lambda: scans_of(broker.messages(DEAD_VISION)) >= {complete, without_photo})
     store.delete(photo_key(without_photo))
 
-    both = ("requeue", "--error=model_unavailable")
+    both = ("retry", "--error=model_unavailable")
     code, output = cli(*both)
-    assert (code, "opens its scan again" in output) == (DONE, True)
+    assert (code, "reopens its scan" in output) == (DONE, True)
     assert {scans.status(task_id)["status"] for task_id in (complete, without_photo)} == {"failed"}, (
-        "the dry run requeued a scan"
+        "the dry run retried a scan"
     )
 
     code, output = cli(*both, "--yes")
@@ -146,7 +146,7 @@ def test_requeued_scans_complete_unless_photo_expired(
         VISION,
         "rejected",
         "model_unavailable",
-    ), "the dead letter that could not be requeued was not kept"
+    ), "the dead letter that could not be retried was not kept"
 
 
 def test_dead_letters_are_archived_restored_and_deleted(broker: Broker, cli: DeadLetterCli) -> None:
@@ -160,7 +160,7 @@ def test_dead_letters_are_archived_restored_and_deleted(broker: Broker, cli: Dea
         assert not broker.messages(leaves)
         [letter] = broker.messages(comes_to)
         assert letter["properties"]["headers"]["x-death"][0]["queue"] == VISION, "the x-death header was not preserved"
-    assert cli("purge", "--queue", VISION, "--yes")[0] == DONE
+    assert cli("discard", "--queue", VISION, "--yes")[0] == DONE
     assert not broker.messages(DEAD_VISION)
 
 

@@ -18,6 +18,8 @@ READERS_OWN = ("app.demo", "app.publish", "app.steps.brightness", "app.tasks:add
 READERS_OWN += ("app.tasks:report", "app.tasks:total")
 """These belong to an example, or the manual tells the reader to write them."""
 LOWER_LEVEL = re.compile(r"(?m)^\| `(\w+)` \| `([\w.]+)` \|")
+REFERENCE_ROW = re.compile(r"\| `(?!make ).*?(?= \| )|- `(?:--|\[|[A-Z])[^`]*(?=`: )|Shared options: .*")
+"""Matches the names in a table's row, or in a command's list of arguments."""
 REFERENCE_PAGES = ("commands.md", "components/*.md", "metrics.md", "settings.md")
 """Other tests compare these pages with the code."""
 
@@ -46,10 +48,10 @@ def list_reference_entries(root: Path) -> set[tuple[str, str]]:
                 entries.add((page.stem, owner))
                 # A subcommand also has the options that are listed with its parent.
                 entries |= {(owner, name) for parent, name in entries if parent == owner.rpartition(" ")[0]}
-            elif line.startswith("| `"):
-                names = re.findall(r"`(make [\w-]+|[\w.-]+)", line.split(" | ")[0])
-                entries |= {(owner, name) for name in names}
-    return entries
+            elif row := REFERENCE_ROW.match(line):
+                entries |= {(owner, name) for name in re.findall(r"`([\w.-]+)", row[0])}
+    targets = re.findall(r"(?m)^([a-z-]+):.*## ", (root / "Makefile").read_text())
+    return entries | {("Makefile", f"make {target}") for target in targets if target != "help"}
 
 
 def test_documented_imports_resolve() -> None:
@@ -67,6 +69,9 @@ def test_documented_modules_exist() -> None:
 
 def test_reference_entry_is_removed_only_with_an_upgrade_step() -> None:
     released = list_reference_entries(LAST_RELEASE.root)
-    assert {("eco2 chaos", "--rate"), ("Worker", "queues"), ("settings", "appImage")} <= released
+    assert {("eco2 deploy", "--stack"), ("Worker", "queues"), ("settings", "appImage")} <= released
     removed = released - list_reference_entries(ROOT)
-    assert [(owner, name) for owner, name in sorted(removed) if name not in read_upgrade_steps()] == []
+    # The step for a command or a class also covers its options or arguments.
+    names = {name for _, name in removed}
+    unannounced = [(owner, name) for owner, name in removed if owner not in names and name not in read_upgrade_steps()]
+    assert sorted(unannounced) == []

@@ -4,6 +4,7 @@ from argparse import ArgumentParser, Namespace
 from pathlib import Path
 
 from eco2._base.paths import Checkout
+from eco2._cli.arguments import add_api_url
 
 EXAMPLE = "photos"
 
@@ -14,9 +15,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         "and accepted"
     )
     parser.add_argument("photos", type=Path, metavar="FOLDER", help=help_text)
-    parser.add_argument(
-        "--url", help="the API's address (default: the API that `run` started); set TOKEN to send an access token"
-    )
+    add_api_url(parser)
 
 
 def run(checkout: Checkout, arguments: Namespace) -> int:

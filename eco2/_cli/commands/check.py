@@ -1,8 +1,7 @@
 """Find lost messages in RabbitMQ definitions or operator YAML.
 
-It reads files and folders, including kustomizations, and definitions in a ConfigMap, a Secret or a chart's values. It
-needs no project, broker or network. It exits with 1 for a certain mistake, with 0 if there are at most advisories, and
-with 2 if the input is unreadable or has no topology.
+It needs no project, broker or network. It exits with 1 for a certain mistake, with 0 if there are at most advisories,
+and with 2 if the input is unreadable or has no topology.
 """
 
 from argparse import ArgumentParser, Namespace
@@ -22,7 +21,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="PATTERN",
-        help="skip the files and folders with this name or path; it may contain *, and the option may be repeated",
+        help="skip files and folders with this name or path, which may contain *; can be repeated",
     )
     parser.add_argument("--strict", action="store_true", help="also exit with 1 for an advisory")
     parser.add_argument(
@@ -41,7 +40,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="CAUSE[:NAME]",
-        help="accept a known finding, as printed in brackets; NAME may contain *, and the option may be repeated",
+        help="accept a known finding, as printed in brackets; NAME may contain *; can be repeated",
     )
     parser.add_argument(
         "--accept-file", type=Path, metavar="FILE", help="accept the findings in this file, one on each line"

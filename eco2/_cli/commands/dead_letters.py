@@ -1,43 +1,38 @@
 """List, show, retry or discard dead letters (messages that have failed permanently).
 
-For Eco² and a CeleryApp, it runs in one of the app's workers, and needs the permission pods/exec. For a Vhost, it
-connects to the broker, and also needs pods/portforward and the Secret of the broker's default user.
-
-A dry run of retry or discard prints a code. With the same filters and --yes --selection CODE, the command acts on
-exactly the dead letters of that dry run, or changes nothing. With --yes alone, it acts on those that match by then.
-
---limit selects the oldest dead letters. Those of the same second, or without a time, are ordered by ID. For more than
-about 4 MiB or 4,000 dead letters, list and show stop reading at the limit, and say that older ones may match.
-
-The exit code is 2 if a dead letter cannot be sent, or if the result may be incomplete: another client holds some, or
-an app or a vhost cannot be read.
-
-`list` covers every app and vhost, and names any that it skips. The other actions work on one of them.
-
-Without --stack, it uses Pulumi's selected stack. If there is none, it uses this folder's running lab, or else the stack
-dev if that is tied to a cluster, or else kubectl's current context.
+An action that changes something is a dry run until you add --yes. `list` covers every app and vhost; other actions
+use one. It needs the permission pods/exec. The exit code is 2 if some dead letters could not be read or sent.
 """
 
 from argparse import ArgumentParser, Namespace
 
 from eco2._base.paths import Checkout
-from eco2._cli.arguments import parse_stack_name
+from eco2._cli.arguments import parse_stack_name, print_help_by_default
 
-EXAMPLE = "retry --queue celery --yes"
+EXAMPLE = "retry --queue celery"
 
 _ACTIONS = {
-    "list": "Print one line for each dead letter (by default, the first 100).",
-    "show": "Print the headers and body of a dead letter as JSON (by default, the first match).",
-    "retry": "Send dead letters back to their queues. Without --yes, only show what would be sent.",
-    "discard": "Delete dead letters permanently. Without --yes, only show what would be deleted.",
+    "list": "Print one line for each dead letter (by default, the oldest 100).",
+    "show": "Print the headers and body of a dead letter as JSON (by default, the oldest).",
+    "retry": "Send dead letters back to their queues.",
+    "discard": "Delete dead letters permanently.",
+    "archive": "Move dead letters to the archive, which keeps them for 30 days (Eco² only).",
+    "restore": "Move archived dead letters back to their dead-letter queues (Eco² only).",
 }
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION")
+    print_help_by_default(parser)
+    actions = parser.add_subparsers(dest="action", metavar="ACTION")
     for name, purpose in _ACTIONS.items():
-        add = actions.add_parser(name, help=purpose, description=purpose).add_argument
-        add("--stack", type=parse_stack_name, metavar="NAME", help="the stack to use (default: the selected one)")
+        action = actions.add_parser(name, help=purpose, description=purpose)
+        action.set_defaults(run=run)
+        add = action.add_argument
+        help_text = (
+            "the stack to use (default: Pulumi's selected stack, this folder's lab, dev if it is tied to a cluster, or "
+            "else kubectl's current context)"
+        )
+        add("--stack", type=parse_stack_name, metavar="NAME", help=help_text)
         add("--app", metavar="NAME", help="the app to use if there are several: eco2, or a CeleryApp's name")
         add("--vhost", metavar="NAME", help="use a Vhost's queues in this vhost, if there are apps or other vhosts")
         add("--broker", metavar="NAMESPACE/NAME", help="the vhost's broker, if several have a vhost of that name")
@@ -50,14 +45,15 @@ def add_arguments(parser: ArgumentParser) -> None:
         add("--error", metavar="CODE", help="select scans that failed with this error code (Eco² only)")
         add("--newer-than", metavar="AGE", help="select those younger than an age such as 15m or 2d (Eco² and Vhost)")
         add("--limit", type=int, metavar="N", help="select at most this many, starting with the oldest")
+        if name in ("list", "show", "discard"):
+            add("--archived", action="store_true", help="use the archive instead (Eco² only)")
         if name == "retry":
             add("--to", metavar="QUEUE", help="send to this queue instead of the original one (CeleryApp and Vhost)")
-        if name in ("retry", "discard"):
+        if name not in ("list", "show"):
             add("--all", action="store_true", help="select all dead letters; required if there is no filter")
-            add("--yes", action="store_true", help="make the changes instead of doing a dry run")
-            add(
-                "--selection", metavar="CODE", help="act only on the dead letters of the dry run that printed this code"
-            )
+            add("--yes", action="store_true", help="change the dead letters instead of doing a dry run")
+            help_text = "act on exactly the dead letters of the dry run that printed this code, or change nothing"
+            add("--selection", metavar="CODE", help=help_text)
 
 
 def run(checkout: Checkout, arguments: Namespace) -> int:

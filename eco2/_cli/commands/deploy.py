@@ -1,16 +1,8 @@
 """Build the app's image and release it.
 
-Run `eco2 setup` once before. Deploy verifies the cluster, builds the Dockerfile, and pushes or loads the image as setup
-did. It reports the changes, checks the project's policies, and runs `pulumi up`. It asks for confirmation only on a
-terminal. It reuses the image if no file that the Dockerfile copies has changed. After the update, it writes the image's
-name into the stack's file. If `eco2 up` has deployed the stack from this folder, the command updates that lab.
-
-An update that loses data needs `--allow-data-loss`. If it would delete a queue, the report shows how many messages the
-queue holds. With `--require-empty-queues`, the command stops unless each count is known to be zero. It then applies all
-other changes, and counts again before it deletes anything.
-
-The update stops with the pod's error if a new pod keeps crashing, cannot pull its image, or finds no node. After an
-interruption, run the command again, or roll back.
+Run `eco2 setup` first. Deploy pushes the image, reports the changes, checks the policies, and runs `pulumi up`. It asks
+for confirmation only on a terminal. It stops with the pod's error if a new pod cannot start. After an interruption, run
+it again, or roll back.
 """
 
 from argparse import ArgumentParser, Namespace

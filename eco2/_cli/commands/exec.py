@@ -1,13 +1,8 @@
 """Run a one-off command in a new pod of a CeleryApp.
 
-The pod has the image, variables, secrets and volumes of a running process, and the app's network rules. It gets no web
-traffic. The command gets your terminal and standard input, and its exit code is passed on. The pod is removed when the
-command ends, and also if you interrupt eco2 or lose the connection.
-
-The command has that process' permissions on the broker. `celery purge` therefore runs as a worker by default, and
-empties only that worker's queues.
-
-You need the permissions to create, patch and delete Jobs, and pods/exec and pods/attach.
+The pod has the image, variables, secrets, volumes and broker permissions of a running process. It is removed when the
+command ends or you disconnect. You need the permissions pods/exec and pods/attach, and those to create, patch and
+delete Jobs.
 """
 
 import re

@@ -1,7 +1,6 @@
 """Publish a step's output in GitHub Actions.
 
-It writes the job's summary. If the variable PULL_REQUEST has a number, it also adds or updates a comment, using the
-token in GH_TOKEN. If the output is a change report, its verdict is the heading.
+It writes the job's summary. If PULL_REQUEST has a number, it also comments there, using GH_TOKEN.
 """
 
 from argparse import ArgumentParser, Namespace

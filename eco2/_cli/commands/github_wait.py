@@ -1,7 +1,7 @@
 """Keep deployments in order in GitHub Actions.
 
-It fails if a newer run of the workflow has started the same job, or if GitHub cannot tell. If an older run is still
-running that job, it waits for up to 30 minutes. The token in GH_TOKEN must be able to read actions and contents.
+It waits up to 30 minutes for the same job of an older run. It fails if a newer run has started that job, or if GitHub
+cannot tell. GH_TOKEN must be able to read actions and contents.
 """
 
 from argparse import ArgumentParser, Namespace

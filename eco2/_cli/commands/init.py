@@ -1,7 +1,7 @@
 """Create a Pulumi project that uses Eco²'s components.
 
-With --app, the command adds only the deployment files to your app's repository, and a Dockerfile if it has none. It
-overwrites no file. It appends lines to .gitignore and .dockerignore, which keep dumps and secrets out.
+With --app, it adds deployment files to your app's repository, and a Dockerfile if there is none. It overwrites no file,
+but extends .gitignore and .dockerignore.
 """
 
 import re
@@ -19,11 +19,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument(
         "folder", nargs="?", type=Path, default=Path(), help="the project's folder (default: the current folder)"
     )
-    help_text = (
-        "the template. stack: Eco²'s own stack (the default); celery: a Celery application; django: a Django project "
-        "with Celery "
-        "and PostgreSQL; queues: a service with two queues"
-    )
+    help_text = "the template: Eco² itself (the default), a Celery app, a Django project, or a service with two queues"
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--example", choices=EXAMPLES, default="stack", help=help_text)
     help_text = "deploy the Celery app in this folder; pass the value of `celery --app`, such as shop.tasks:app"
@@ -63,5 +59,5 @@ def run(checkout: Checkout, arguments: Namespace) -> None:
     sys.stderr.write(
         f"\nNext{location}:\n"
         "  eco2 setup --stack dev && eco2 deploy   deploy to the cluster of the current kube context\n"
-        "  eco2 up                                 create a separate test cluster (needs root on Debian) and deploy\n"
+        "  eco2 lab up                             create a separate test cluster (needs root on Debian) and deploy\n"
     )

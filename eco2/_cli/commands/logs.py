@@ -1,8 +1,7 @@
-"""Show the logs of the containers, or with --stack those of a stack's pods.
+"""Show the logs of the containers, or of a stack's pods.
 
-With --stack, the lines are merged by time, and each starts with its pod's name. Name a process such as web, beat,
-migrate or worker-default, or all workers with worker. Stores and operators appear only if you name them. In a
-project where `eco2 run` has started no containers, the default is Pulumi's selected stack, or else dev.
+Name a process such as web or migrate, or all workers with worker. A stack's stores and operators appear only if you
+name them. In a project where `eco2 run` has started no containers, it uses Pulumi's selected stack, or else dev.
 """
 
 from argparse import ArgumentParser, Namespace

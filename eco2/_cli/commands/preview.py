@@ -1,8 +1,7 @@
 """Show what a stack would create or change, without a cluster.
 
-The preview uses placeholder secrets, checks the policies, and needs no account. It starts from an empty state, or with
---base from the state that a commit would deploy. A refused change, a mandatory policy violation or a loss of data
-results in a non-zero exit code.
+It needs no account or secrets. Without --base, it starts from an empty state. It fails for a refused change, a
+mandatory policy violation or a loss of data.
 """
 
 from argparse import ArgumentParser, Namespace
@@ -26,8 +25,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         "--event-log",
         type=Path,
         metavar="FILE",
-        help="report the changes in the event log of your own Pulumi preview; with --base, also report the settings, "
-        "policies, workflows and images that differ from that commit",
+        help="report the changes in the event log of your own Pulumi preview; --base adds the changes to files",
     )
     parser.add_argument("--allow-data-loss", action="store_true", help="accept the loss of data that the report lists")
 

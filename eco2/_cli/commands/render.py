@@ -1,8 +1,8 @@
 """Write a stack's Kubernetes objects as YAML, without a cluster.
 
-The output contains no secrets, and includes scripts that create the Secrets and apply the files in order. A later run
-deletes the generated files that are no longer needed, and keeps your own files. The first run needs the setting
-rabbitmqImage, which `eco2 setup` writes.
+The output has no secrets, but includes scripts that create the Secrets and apply the files in order. A later run
+deletes obsolete generated files, and keeps your own. The first run needs the setting rabbitmqImage, which `eco2 setup`
+writes.
 """
 
 from argparse import ArgumentParser, Namespace
@@ -23,7 +23,8 @@ def add_arguments(parser: ArgumentParser) -> None:
         metavar="DIR",
         help="the output folder: new, empty, or written by an earlier render",
     )
-    parser.add_argument("--stack-file", type=Path, metavar="FILE", help="read this file instead of Pulumi.<stack>.yaml")
+    help_text = "read this file instead of Pulumi.<stack>.yaml"
+    parser.add_argument("--config-file", type=Path, metavar="FILE", help=help_text)
 
 
 def run(checkout: Checkout, arguments: Namespace) -> None:
@@ -35,5 +36,5 @@ def run(checkout: Checkout, arguments: Namespace) -> None:
     values = parse_settings(checkout, arguments.set)
     render_stack(
         checkout,
-        RenderOptions(stack=name, out=arguments.out, settings=values, stack_file=arguments.stack_file),
+        RenderOptions(stack=name, out=arguments.out, settings=values, stack_file=arguments.config_file),
     )

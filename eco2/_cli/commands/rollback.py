@@ -1,11 +1,8 @@
 """Return to the last good image.
 
-After a failed or interrupted update, this is the image of the last successful one. Otherwise, it is the image that ran
-before the current one, so each further rollback goes back one more release. The images come from Pulumi's history.
-
-The command replaces the images in the live objects and stops an unfinished migration. It does not run the program, so
-nothing else changes, whatever this checkout contains. Migrations are not undone. A CeleryApp skips its migration while
-it runs the old image, which may not know the database's schema.
+After a failed update, this is the image of the last successful one. Otherwise, each rollback goes back one release in
+Pulumi's history. It replaces the images in the live objects, and stops an unfinished migration. It does not run the
+program, or undo migrations.
 """
 
 from argparse import ArgumentParser, Namespace
@@ -18,7 +15,6 @@ EXAMPLE = "--stack prod"
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_options(parser)
-    parser.add_argument("--skip-policies", action="store_true", help="has no effect: a rollback checks no policies")
 
 
 def run(checkout: Checkout, arguments: Namespace) -> None:

@@ -1,15 +1,12 @@
 """Write the app image's software bill of materials (CycloneDX).
 
-It lists the Python packages, Debian packages and native photo decoders in the image that the lab builds: the same
-Dockerfile on the lab's Debian base.
+It lists the Python packages, Debian packages and photo decoders in the lab's build of the image.
 """
 
 from argparse import ArgumentParser, Namespace
 from pathlib import Path
 
 from eco2._base.paths import Checkout
-
-EXAMPLE = "--out app.cdx.json"
 
 
 def add_arguments(parser: ArgumentParser) -> None:

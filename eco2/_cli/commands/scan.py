@@ -1,12 +1,12 @@
 """Scan photos, and print how to dispose of each item.
 
-The command shows its progress on stderr, and prints the item, warnings, steps and reward on stdout. It exits with 1 if
-a photo gets no answer. To read a photo from stdin, pass - as its name.
+It exits with 1 if a photo gets no answer. To read a photo from standard input, pass - as its name.
 """
 
 from argparse import ArgumentParser, Namespace
 
 from eco2._base.paths import Checkout
+from eco2._cli.arguments import add_api_url
 
 EXAMPLE = "--language ko can.jpg bottle.heic"
 
@@ -16,7 +16,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("photos", nargs="+", metavar="PHOTO", help="a JPEG, PNG, WebP, HEIC, AVIF, GIF, TIFF or BMP of up to 10 MB")
     add("--json", action="store_true", help="print each scan's final status as one line of JSON")
     add("--language", choices=("en", "ko"), help="the answer's language (default: ko in a Korean locale, otherwise en)")
-    add("--url", help="the API's address (default: the one that `run` printed); set TOKEN to send an access token")
+    add_api_url(parser)
     add("--user", default="me", help="the user who earns the rewards, unless TOKEN is set (default: me)")
 
 

@@ -4,8 +4,6 @@ from argparse import ArgumentParser, Namespace
 
 from eco2._base.paths import Checkout
 
-EXAMPLE = "--data delete"
-
 
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument(

@@ -4,6 +4,7 @@ The worker already has the broker's address, a user and a route, so no password 
 """
 
 import re
+import shlex
 import subprocess
 import sys
 from argparse import Namespace
@@ -24,9 +25,9 @@ from infra.library.celery.checks import LAUNCHER_FOLDER
 
 _ECO2 = "eco2"
 _ECO2_WORKER = ("scan", "reward-worker")
-_ECO2_ACTIONS = {"retry": "requeue", "discard": "purge"}
 _UNKNOWN_FILTER = re.compile(r"(?m)^warning: unknown --.*\n")
 _UNKNOWN_QUEUE = re.compile(r"(The app has no queue|no such queue:) .*")
+_UNKNOWN_ACTION = re.compile(r"argument COMMAND: invalid choice")
 _KUBECTL_EXIT = re.compile(r"(?m)^command terminated with exit code \d+\n")
 
 
@@ -65,6 +66,12 @@ def run_in_app(cluster: ClusterClient, candidates: list[WorkerDeployment], argum
     errors, is_from_the_pod = _KUBECTL_EXIT.subn("", done.stderr)
     if is_from_the_pod and (unknown_queue := _UNKNOWN_QUEUE.search(errors)):
         raise InapplicableOption(unknown_queue[0])
+    if is_from_the_pod and _UNKNOWN_ACTION.search(errors):
+        help_command = shlex.join([*_build_exec_arguments(workers), "--help"])
+        raise CliError(
+            f"The app {workers.app} runs another release, which has no action {arguments.action!r}. Nothing was "
+            f"changed. Try again after the update, or use that release's own command: {cluster.kubectl} {help_command}"
+        )
     sys.stderr.write(errors)
     if done.returncode == 1 and is_from_the_pod and not _UNKNOWN_FILTER.sub("", errors):
         sys.stderr.write(f"The app {workers.app} has no dead letters that match.\n")
@@ -104,7 +111,7 @@ def _choose_deployment(candidates: list[WorkerDeployment], app: str | None) -> W
 
 
 def _build_command(workers: WorkerDeployment, arguments: Namespace) -> list[str]:
-    command = [_ECO2_ACTIONS.get(arguments.action, arguments.action) if workers.is_eco2 else arguments.action]
+    command = [arguments.action]
     supported = ECO2_OPTIONS if workers.is_eco2 else CELERY_OPTIONS
     for name, value in select_options(arguments, supported, f"The app {workers.app}").items():
         option = format_option(name)
@@ -112,13 +119,18 @@ def _build_command(workers: WorkerDeployment, arguments: Namespace) -> list[str]
     return command
 
 
+def _build_exec_arguments(workers: WorkerDeployment) -> list[str]:
+    """Returns the arguments with which kubectl starts the app's own command."""
+    deployment = workers.deployment
+    target = (f"--namespace={namespace_of(deployment)}", f"deployment/{name_of(deployment)}")
+    container = f"--container={_get_first_container(deployment)['name']}"
+    return ["exec", *target, container, "--", *workers.command]
+
+
 def _execute_in_pod(
     cluster: ClusterClient, workers: WorkerDeployment, argv: list[str]
 ) -> subprocess.CompletedProcess[str]:
     """Runs the command. Its output goes straight to the terminal, so a long retry shows its progress."""
-    deployment = workers.deployment
-    target = (f"--namespace={namespace_of(deployment)}", f"deployment/{name_of(deployment)}")
-    container = f"--container={_get_first_container(deployment)['name']}"
     with cluster.command() as kubectl:
-        command = [*kubectl, "exec", *target, container, "--", *workers.command, *argv]
+        command = [*kubectl, *_build_exec_arguments(workers), *argv]
         return subprocess.run(command, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, check=False)

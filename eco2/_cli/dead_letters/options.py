@@ -9,10 +9,12 @@ from app.deadletters import selection as selecting
 from eco2._base.console import say_to_stderr
 from eco2._base.errors import CliError
 
-CHANGING_ACTIONS = ("retry", "discard")
+_ARCHIVE_ACTIONS = ("archive", "restore")
+"""A source supports these if it supports ``--archived``."""
+CHANGING_ACTIONS = ("retry", "discard", *_ARCHIVE_ACTIONS)
 FILTERS = ("queue", "task_id", "reason", "task", "error", "newer_than", "message_id", "routing_key")
 _COMMON = ("queue", "reason", "limit", "all", "yes", "selection")
-ECO2_OPTIONS = (*_COMMON, "task_id", "error", "newer_than")
+ECO2_OPTIONS = (*_COMMON, "task_id", "error", "newer_than", "archived")
 CELERY_OPTIONS = (*_COMMON, "task_id", "task", "to")
 VHOST_OPTIONS = (*_COMMON, "message_id", "routing_key", "newer_than", "to")
 _NO_REASON = ("-", "?")
@@ -22,7 +24,7 @@ INCOMPLETE = 2
 
 
 class InapplicableOption(CliError):
-    """An app or a vhost lacks the option, or the queue that it names."""
+    """An app or a vhost lacks the action, an option, or the queue that an option names."""
 
 
 def check_options(arguments: Namespace) -> None:
@@ -58,12 +60,15 @@ def parse_max_age(arguments: Namespace) -> timedelta | None:
 
 def select_options(arguments: Namespace, supported: Collection[str], subject: str) -> dict[str, Any]:
     """Returns the options that the user has passed. Raises ``InapplicableOption``."""
-    values = {name: getattr(arguments, name, None) for name in (*FILTERS, "limit", "to", "all", "yes", "selection")}
+    if arguments.action in _ARCHIVE_ACTIONS and "archived" not in supported:
+        raise InapplicableOption(f"{subject} has no archive, so it does not support {arguments.action}.")
+    names = (*FILTERS, "limit", "to", "archived", "all", "yes", "selection")
+    values = {name: getattr(arguments, name, None) for name in names}
     given = {name: value for name, value in values.items() if value is not None and value is not False}
     for name in given:
         if name not in supported:
             raise InapplicableOption(
-                f"{subject} does not support {format_option(name)}. See `eco2 dead-letters retry --help`."
+                f"{subject} does not support {format_option(name)}. See `eco2 dead-letters {arguments.action} --help`."
             )
     return given
 

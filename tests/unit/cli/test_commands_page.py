@@ -4,7 +4,8 @@ import sys
 import pytest
 
 from docs._generators import commands
-from eco2._cli.main import GROUPS, parser
+from eco2._cli.main import get_subcommands, parser
+from tests.common.cli.commands import list_commands
 
 
 def test_commands_page_is_up_to_date():
@@ -18,17 +19,17 @@ def test_page_does_not_depend_on_the_program_name_or_the_terminal(monkeypatch):
     assert commands.render_page() == expected
 
 
-COMMANDS = [name for names in GROUPS.values() for name in names if name != "dead-letters"]
+COMMANDS = {words: command for words, command in list_commands(parser()).items() if not get_subcommands(command)}
 
 
-@pytest.mark.parametrize("words", [*COMMANDS, "dead-letters list", "dead-letters retry"])
-def test_commands_page_lists_every_option(words, capsys):
-    with pytest.raises(SystemExit):
-        parser().parse_args([*words.split(), "--help"])
-    options = set(re.findall(r"(?m)^  (--[\w-]+)(?:, | [A-Z{s]|  |$)", capsys.readouterr().out))
+@pytest.mark.parametrize("words", COMMANDS)
+def test_commands_page_lists_every_option(words):
+    options = set(re.findall(r"(?m)^  (--[\w-]+)(?:, | [A-Z{s]|  |$)", COMMANDS[words].format_help()))
     listed = set()
     for section in {words, words.split()[0]}:
-        _, heading, rest = commands.render_page().partition(f"# `eco2 {section}`\n")
+        _, heading, rest = commands.PAGE.read_text("utf-8").partition(f"# `eco2 {section}`\n")
         assert heading
-        listed.update(re.findall(r"(?m)^\| (?:`|<code>)(--[\w-]+)", rest.partition("\n#")[0]))
+        text = rest.partition("\n#")[0]
+        listed.update(re.findall(r"(?m)^- `(--[\w-]+)", text.partition("Some actions share")[0]))
+        listed.update(re.findall(r"--[\w-]+", text.partition("Shared options:")[2].partition("\n")[0]))
     assert listed == options

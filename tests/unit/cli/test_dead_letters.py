@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from app.deadletters.__main__ import parse_arguments
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
 from eco2._cli.dead_letters import command
@@ -89,17 +90,37 @@ def eco2(tmp_path, monkeypatch):
     return Terminal(tmp_path)
 
 
-def test_retry_runs_requeue_in_reward_worker(eco2) -> None:
+def test_retry_runs_in_reward_worker(eco2) -> None:
     assert eco2("retry --error model_unavailable --yes", *ECO2) == 0
     assert eco2.called == (
         "own exec --namespace=scan deployment/reward-worker --container=main -- "
-        "python -m app.deadletters requeue --error=model_unavailable --yes"
+        "python -m app.deadletters retry --error=model_unavailable --yes"
     )
 
 
-def test_discard_runs_purge_in_reward_worker(eco2) -> None:
-    assert eco2("discard --all --yes --selection 1-0123456789ab", *ECO2) == 0
-    assert eco2.called.endswith("app.deadletters purge --all --yes --selection=1-0123456789ab")
+@pytest.mark.parametrize(
+    "typed",
+    [
+        "list --archived",
+        "show --queue=scan.vision --archived",
+        "retry --newer-than=1h --limit=5",
+        "discard --archived --all --yes --selection=1-0123456789ab",
+        "archive --queue=scan.webhook --yes",
+        "restore --task-id=1234abcd",
+    ],
+)
+def test_reward_worker_gets_and_accepts_the_words_that_the_user_typed(eco2, typed) -> None:
+    assert eco2(typed, *ECO2) == 0
+    assert eco2.called.endswith(f"app.deadletters {typed}")
+    assert parse_arguments(typed.split()).command == typed.split()[0]
+
+
+def test_action_that_the_pod_lacks_is_explained(eco2) -> None:
+    errors = (
+        "python -m app.deadletters: argument COMMAND: invalid choice: 'retry'\ncommand terminated with exit code 64\n"
+    )
+    with pytest.raises(CliError, match=r"another release.*Nothing was changed.* -- python -m app.deadletters --help$"):
+        eco2("retry --all --yes", *ECO2, errors=errors, code=64)
 
 
 def test_celery_app_command_runs_in_running_worker(eco2) -> None:
@@ -154,6 +175,10 @@ def test_tied_dev_stack_overrides_current_context(eco2, is_tied) -> None:
         ("list", [IDLE], "shop has no worker pod"),
         ("retry --yes", [SHOP], "with a filter"),
         ("retry --all --to celery", ECO2, "eco2 does not support --to"),
+        ("archive --yes", ECO2, "to archive with a filter"),
+        ("archive --all --yes", vhost("a"), "vhost a has no archive"),
+        ("restore --all --yes", [SHOP], "app shop has no archive"),
+        ("discard --archived --all --yes", vhost("a"), "vhost a does not support --archived"),
         ("list --error x", [SHOP], "shop does not support --error"),
         ("show --message-id x", [SHOP, *vhost("a")], "app shop does not support --message-id"),
         ("list --vhost a --task x", [SHOP, *vhost("a")], "vhost a does not support --task"),

@@ -17,8 +17,9 @@ CHANGING = (
     "rollback",
     "exec -- true",
     "dead-letters discard --all --yes",
+    "dead-letters archive --all --yes",
     "render --out objects",
-    "up",
+    "lab up",
 )
 
 

@@ -117,6 +117,6 @@ def test_missing_permissions_are_reported(machine, capsys):
 
 def test_every_command_with_a_stack_is_tried_on_the_wrong_cluster():
     signs = ('"--stack"', "add_stack_", "add_release_options")
-    files = (file for file in Path(commands.__file__).parent.glob("*.py") if any(map(file.read_text().count, signs)))
-    listed = {command.split()[0] for command in (*ON_CLUSTER, *WITHOUT_USERS_CLUSTER)}
+    files = (file for file in Path(commands.__file__).parent.rglob("*.py") if any(map(file.read_text().count, signs)))
+    listed = {command.removeprefix("lab ").split()[0] for command in (*ON_CLUSTER, *WITHOUT_USERS_CLUSTER)}
     assert {file.stem.replace("_", "-") for file in files} == listed

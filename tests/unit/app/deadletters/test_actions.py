@@ -81,46 +81,46 @@ def command(broker: FakeBroker, capsys: pytest.CaptureFixture[str]) -> CommandLi
     return CommandLine(broker, capsys)
 
 
-def test_requeue_reopens_failed_scan(command: CommandLine, broker: FakeBroker) -> None:
+def test_retry_reopens_failed_scan(command: CommandLine, broker: FakeBroker) -> None:
     letter = scan_letter()
     broker.queues[DEAD_ANSWER] = [letter]
-    assert command("requeue --all --yes") is ExitCode.DONE
-    assert command.output == ["1 letters requeued, 0 refused"]
+    assert command("retry --all --yes") is ExitCode.DONE
+    assert command.output == ["1 dead letters retried, 0 refused"]
     assert command.scans.reopened == [letter.task_id]
     assert not broker.published, "the message was also published directly, so the chain would run twice"
     assert not broker.queues[DEAD_ANSWER]
 
 
-def test_requeue_of_a_scan_needs_no_readable_message(command: CommandLine, broker: FakeBroker) -> None:
+def test_retry_of_a_scan_needs_no_readable_message(command: CommandLine, broker: FakeBroker) -> None:
     broker.queues[DEAD_ANSWER] = [scan_letter(b"garbage")]
-    assert command("requeue --all --yes") is ExitCode.DONE
+    assert command("retry --all --yes") is ExitCode.DONE
 
 
-def test_requeue_rejects_scan_with_expired_input(command: CommandLine, broker: FakeBroker) -> None:
+def test_retry_rejects_scan_with_expired_input(command: CommandLine, broker: FakeBroker) -> None:
     letter = scan_letter()
     broker.queues[DEAD_ANSWER] = [letter]
     command.scans.reopening = ReopenResult.EXPIRED
-    assert command("requeue --all --yes") is ExitCode.REFUSED
+    assert command("retry --all --yes") is ExitCode.REFUSED
     assert "refused: input expired" in command.output[0]
-    assert command.output[1] == "0 letters requeued, 1 refused"
+    assert command.output[1] == "0 dead letters retried, 1 refused"
     assert broker.queues[DEAD_ANSWER] == [letter]
 
 
-def test_requeue_of_unfailed_scan_needs_readable_message(command: CommandLine, broker: FakeBroker) -> None:
+def test_retry_of_unfailed_scan_needs_readable_message(command: CommandLine, broker: FakeBroker) -> None:
     poison = scan_letter(b"garbage")
     readable = scan_letter(headers={"task": ANSWER, "x-death": [death(ANSWER)], "id": str(uuid4())})
     broker.queues[DEAD_ANSWER] = [readable, poison]
     command.scans.reopening = ReopenResult.NOT_FAILED
-    assert command("requeue --all --yes") is ExitCode.REFUSED
-    assert command.output[-1] == "1 letters requeued, 1 refused"
+    assert command("retry --all --yes") is ExitCode.REFUSED
+    assert command.output[-1] == "1 dead letters retried, 1 refused"
     assert [item.routing_key for item in broker.published] == [ANSWER]
-    assert broker.queues[DEAD_ANSWER] == [poison], "the unreadable message was requeued"
+    assert broker.queues[DEAD_ANSWER] == [poison], "the unreadable message was retried"
 
 
 @pytest.mark.parametrize(
     ("words", "queue", "goes_to"),
     [
-        ("requeue", DEAD_REWARD, REWARD),
+        ("retry", DEAD_REWARD, REWARD),
         ("archive", DEAD_REWARD, topology.archive_queue(REWARD)),
         ("restore", topology.archive_queue(REWARD), DEAD_REWARD),
     ],
@@ -133,29 +133,29 @@ def test_commands_move_dead_letter_to_target_queue(
     assert [item.routing_key for item in broker.published] == [goes_to]
 
 
-def test_purge_deletes_only_selected_messages(command: CommandLine, broker: FakeBroker) -> None:
+def test_discard_deletes_only_selected_messages(command: CommandLine, broker: FakeBroker) -> None:
     old = reward_letter()
     young = reward_letter(headers={"x-death": None})
     broker.queues[DEAD_REWARD] = [old, young]
-    assert command("purge --older-than 1d --yes") is ExitCode.DONE
-    assert command.output == ["1 letters deleted, 0 refused"]
-    assert broker.queues[DEAD_REWARD] == [young], "a dead letter of unknown age was purged"
+    assert command("discard --older-than 1d --yes") is ExitCode.DONE
+    assert command.output == ["1 dead letters discarded, 0 refused"]
+    assert broker.queues[DEAD_REWARD] == [young], "a dead letter of unknown age was discarded"
 
 
-def test_requeue_rejects_unknown_queue(command: CommandLine, broker: FakeBroker) -> None:
+def test_retry_rejects_unknown_queue(command: CommandLine, broker: FakeBroker) -> None:
     stray = reward_letter(queue=topology.UNROUTED_QUEUE, headers={"x-death": None}, routing_key="nothing")
     broker.queues[topology.UNROUTED_QUEUE] = [stray]
-    assert command("requeue --all --yes") is ExitCode.REFUSED
+    assert command("retry --all --yes") is ExitCode.REFUSED
 
 
-@pytest.mark.parametrize("words", ["requeue", "archive", "purge"])
+@pytest.mark.parametrize("words", ["retry", "archive", "discard"])
 def test_dry_run_changes_nothing(words: str, command: CommandLine, broker: FakeBroker) -> None:
     letters = [reward_letter() for _ in range(151)]
     broker.queues[DEAD_REWARD] = list(letters)
     broker.queues[DEAD_ANSWER] = [scan_letter()]
     assert command(f"{words} --all") is ExitCode.DONE
     assert (broker.queues[DEAD_REWARD], broker.published, command.scans.reopened) == (letters, [], [])
-    assert command.output[-2:] == ["and 132 more", f"would {words} 152 letters: nothing is done without --yes"]
+    assert command.output[-2:] == ["and 132 more", f"would {words} 152 dead letters: nothing is done without --yes"]
     assert len(command.output) == 22, "the listing was not truncated as expected"
 
 
@@ -169,10 +169,10 @@ def test_limit_applies_across_queues(command: CommandLine, broker: FakeBroker) -
 def test_limit_selects_the_same_letters_in_any_order(command: CommandLine, broker: FakeBroker) -> None:
     letters = [reward_letter() for _ in range(250)]
     broker.queues[DEAD_REWARD] = list(letters)
-    command("purge --all --limit 3")
+    command("discard --all --limit 3")
     shown = {row.split()[1] for row in command.output[:-1]}
     broker.queues[DEAD_REWARD].reverse()
-    assert command("purge --all --limit 3 --yes") is ExitCode.DONE
+    assert command("discard --all --limit 3 --yes") is ExitCode.DONE
     assert {letter.task_id for letter in letters if letter not in broker.queues[DEAD_REWARD]} == shown
 
 
@@ -180,13 +180,13 @@ def test_selection_spares_later_letters_and_refuses_a_changed_queue(command: Com
     shown = [reward_letter(), reward_letter()]
     later = reward_letter(headers={"x-death": [death(REWARD, time=DIED_AT + timedelta(seconds=1))]})
     broker.queues[DEAD_REWARD] = list(shown)
-    command("purge --all")
-    purge = f"purge --all --yes --selection {command.stderr.split()[-1]}"
+    command("discard --all")
+    discard = f"discard --all --yes --selection {command.stderr.split()[-1]}"
     broker.queues[DEAD_REWARD] = [later, shown[0]]
     with pytest.raises(SelectionError, match="nothing was changed"):
-        command(purge)
+        command(discard)
     broker.queues[DEAD_REWARD].append(shown[1])
-    assert command(purge) is ExitCode.DONE
+    assert command(discard) is ExitCode.DONE
     assert broker.queues[DEAD_REWARD] == [later]
 
 
@@ -196,14 +196,14 @@ def test_held_letters_are_not_reported_as_none(command: CommandLine, broker: Fak
     assert command.stderr == "warning: another client is reading it.\n"
     broker.queues[DEAD_REWARD] = [reward_letter()]
     with pytest.raises(SelectionError, match="--limit might select others"):
-        command("purge --all --limit 1 --yes")
+        command("discard --all --limit 1 --yes")
     assert broker.queues[DEAD_REWARD]
 
 
-def test_requeue_reports_full_queue(command: CommandLine, broker: FakeBroker) -> None:
+def test_retry_reports_full_queue(command: CommandLine, broker: FakeBroker) -> None:
     broker.queues[DEAD_REWARD] = [reward_letter()]
     broker.full = {REWARD}
-    assert command("requeue --all --yes") is ExitCode.REFUSED
+    assert command("retry --all --yes") is ExitCode.REFUSED
     assert "queue is full" in command.output[0]
 
 
@@ -211,12 +211,12 @@ def test_summary_is_printed_after_redis_failure(command: CommandLine, broker: Fa
     broker.queues[DEAD_ANSWER] = [scan_letter()]
     command.scans.is_down = True
     with pytest.raises(ConnectionError):
-        command("requeue --all --yes")
-    assert command.output == ["0 letters requeued, 0 refused"]
+        command("retry --all --yes")
+    assert command.output == ["0 dead letters retried, 0 refused"]
 
 
 def test_empty_selection_sets_exit_code(command: CommandLine) -> None:
-    assert command("purge --all --yes") is ExitCode.NOTHING
+    assert command("discard --all --yes") is ExitCode.NOTHING
     assert command("list") is ExitCode.NOTHING
 
 
@@ -294,12 +294,12 @@ def test_older_than_parses_durations(text: str, age: int) -> None:
     [
         [],
         ["nothing"],
-        ["purge"],
-        ["requeue", "--yes"],
+        ["discard"],
+        ["retry", "--yes"],
         ["list", "--queue", "nothing"],
         ["list", "--older-than", "soon"],
         ["list", "--limit", "0"],
-        ["purge", "--all", "--selection", "3"],
+        ["discard", "--all", "--selection", "3"],
         ["archive", "--all", "--older-than", "²d"],
     ],
     ids=" ".join,
@@ -310,13 +310,10 @@ def test_invalid_arguments_exit_with_usage_code(words: list[str]) -> None:
     assert end.value.code == ExitCode.USAGE
 
 
-def test_help_shows_kubectl_command(capsys: pytest.CaptureFixture[str]) -> None:
+def test_help_names_the_command_for_a_stack(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         parse_arguments(["--help"])
-    assert (
-        "kubectl --context NAME -n scan exec -it deploy/reward-worker -- python -m app.deadletters"
-        in capsys.readouterr().out
-    )
+    assert "eco2 dead-letters" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(

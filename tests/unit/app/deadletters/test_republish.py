@@ -30,7 +30,7 @@ def test_replay_resets_retries_and_death_header() -> None:
     assert headers[PUBLISHED_AT] > 1, "the publish timestamp was not reset"
 
 
-def test_manual_requeue_resets_replay_count() -> None:
+def test_manual_retry_resets_replay_count() -> None:
     headers = copy_for_work_queue(reward_letter(headers=REPLAYED_HEADERS), REWARD).message.headers
     assert not {REPLAYS, REPLAYS_RUN} & set(headers)
 

@@ -1,16 +1,8 @@
-"""Start or update the lab, and deploy the stack.
+"""Start or update the lab, and deploy the stack dev or prod.
 
-A folder with a Pulumi.yaml deploys its own program. Any other folder deploys Eco². The command builds the images and
-add-ons that the program needs, such as CloudNativePG, Prometheus, KEDA and metrics-server. It ends by printing the
-stack's output `try_it`, if there is one.
-
-If the folder has a Dockerfile and Pulumi.yaml declares the setting `image`, the command builds that image and sets the
-setting. The build respects .dockerignore and skips private files. Its base image must be python:3.13-slim,
-for which the lab substitutes Debian's Python 3.13. Pods are replaced only if the image has changed.
-
-Without --stack, a running lab keeps its stack.
-
-As with `eco2 deploy`, the update stops early if a new pod will not start.
+A folder with a Pulumi.yaml deploys its own program, and any other folder deploys Eco². The lab builds the images and
+add-ons that the program needs, including the folder's Dockerfile if the project declares the setting `image`. Without
+--stack, a running lab keeps its stack.
 """
 
 from argparse import ArgumentParser, Namespace
@@ -18,13 +10,12 @@ from argparse import ArgumentParser, Namespace
 from eco2._base.console import say_to_stderr
 from eco2._base.paths import Checkout
 from eco2._cli.arguments import add_stack_options, parse_settings
-from lab.kubernetes.nodes import NODES
 
 EXAMPLE = "--set workerReplicas=3"
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    add_stack_options(parser, " or ".join(NODES))
+    add_stack_options(parser)
     parser.add_argument("--no-deploy", action="store_true", help="start only the cluster, without the stack")
     parser.add_argument("--take-over", action="store_true", help="first remove a lab that another folder has started")
 

@@ -4,8 +4,6 @@ from argparse import ArgumentParser, Namespace
 
 from eco2._base.paths import Checkout
 
-EXAMPLE = "--application"
-
 
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("--application", action="store_true", help="build only the images that `run` needs")

@@ -1,6 +1,6 @@
 """Inject faults into the prod stack under load, and count losses.
 
-This starts the lab with highAvailability. The exit code is 1 if a scan or a reward is lost or duplicated.
+It starts the lab with highAvailability, and fails if a scan or a reward is lost or duplicated.
 """
 
 from argparse import ArgumentParser, Namespace

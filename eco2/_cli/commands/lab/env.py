@@ -1,6 +1,6 @@
 """Print the variables that point kubectl and pulumi at the lab.
 
-Load them into a shell with `eval "$(eco2 env)"`.
+Load them into a shell with `eval "$(eco2 lab env)"`.
 """
 
 from argparse import Namespace
@@ -12,5 +12,5 @@ from eco2._base.paths import Checkout
 
 def run(checkout: Checkout, arguments: Namespace) -> None:
     if not checkout.environment.exists():
-        raise CliError(f"this folder's lab is not up, so there is no environment. Run `{checkout.command('up')}` first")
+        raise CliError(f"this folder's lab is not running. Start it with `{checkout.command('lab up')}`")
     say(checkout.environment.read_text().rstrip())
