@@ -1,7 +1,11 @@
 """Pulumi components for message-driven services: RabbitMQ, and any Celery app on it."""
 
+import sys
 from importlib import import_module
 from typing import TYPE_CHECKING
+
+if sys.version_info < (3, 11):  # noqa: UP036  # No installer checks the version for a checkout.
+    sys.exit(f"error: Python 3.11 or newer is needed, but {sys.executable} is {sys.version.split()[0]}")
 
 from ._base.paths import IS_CHECKOUT
 

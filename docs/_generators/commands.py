@@ -20,7 +20,7 @@ _INTRODUCTION = """\
 # Commands
 
 To get the `eco2` command, [install the package](../how-to/install.md), or run `make install` in a checkout and activate
-`.venv`. `eco2` lists the commands, and `eco2 COMMAND --help` prints a command's options."""
+`.venv`. `eco2` lists the commands, and `eco2 COMMAND --help` prints a command's options and an example."""
 _MAKE_INTRODUCTION = "Run these in the root of a checkout. `make help` also lists the targets for contributors."
 _TARGET = re.compile(r"(?m)^([a-z-]+):.*## (.*?)(?:: (make \1 .*))?$")
 
@@ -47,8 +47,6 @@ def _command_section(
     """Describes a command. It only names the ``shared`` options, and omits those that it has ``inherited``."""
     yield f"{'#' * (len(name.split()) + 1)} `{name}`"
     yield _escape_text(str(command.description).strip())
-    if example := (command.epilog or "").removeprefix(f"example: {command.prog}").strip():
-        yield f"Example: `{name} {example}`"
     positionals, options, *groups = command._action_groups
     rows = [row for row in _option_rows([*positionals._group_actions, *options._group_actions]) if row not in inherited]
     if own := [row for row in rows if row not in shared]:

@@ -13,7 +13,7 @@ from lab.clients.brokers import BROKER_PODS
 from tests.common.clients import ROOT
 
 _USAGE_ONLY = ROOT / "docs" / "reference" / "commands.md"
-"""This generated page prints usage lines, not commands to run. test_command_line.py parses its examples."""
+"""This generated page prints usage lines, not commands to run."""
 
 PAGES = [ROOT / "README.md", *sorted(set((ROOT / "docs").rglob("*.md")) - {_USAGE_ONLY})]
 

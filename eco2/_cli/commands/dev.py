@@ -1,6 +1,6 @@
 """Run the application from a checkout, and reload it on each save.
 
-It shows the services' logs until you press Ctrl-C. The containers keep running after that.
+It shows the logs until you press Ctrl-C, which leaves the containers running.
 """
 
 from argparse import Namespace
