@@ -36,7 +36,7 @@ help:
 run: python ## Start the application in containers, without Kubernetes: make run [API_PORT=8000] [MODEL=stand-in]
 	@$(PYTHON) -m eco2 run
 
-dev: python ## Run the application from the working tree, reload it on each save, and show its logs: make dev [MODEL=stand-in]
+dev: python ## Run the application, and reload it on each save: make dev [MODEL=stand-in]
 	@$(PYTHON) -m eco2 dev
 
 scan: python ## Scan photos with the running application: make scan PHOTO="a.jpg b.jpg" [OPTIONS="--json --language=ko"]
@@ -61,7 +61,7 @@ OR_CLOSED_PIPE := || { code=$$?; [ $$code = 141 ] || exit $$code; }
 python:
 	@$(PYTHON) -c 'import sys; sys.exit("error: Python 3.11 or newer is needed, but $(PYTHON) is " + sys.version.split()[0] if sys.version_info < (3, 11) else 0)'
 
-install: python $(VENV)/deployable ## Prepare this checkout for plain `pulumi`, and install the `eco2` command into .venv
+install: python $(VENV)/deployable ## Install the `eco2` command and Pulumi's Python packages into .venv
 	@$(UV) install --python $(VENV) --no-deps --editable .
 	@echo 'Next: source $(RUN)/activate && eco2 setup --stack $(STACK) && pulumi up --stack $(STACK)'
 

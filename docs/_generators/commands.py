@@ -21,7 +21,7 @@ _INTRODUCTION = """\
 
 To get the `eco2` command, [install the package](../how-to/install.md), or run `make install` in a checkout and activate
 `.venv`. `eco2` lists the commands, and `eco2 COMMAND --help` prints a command's options and an example."""
-_MAKE_INTRODUCTION = "Run these in the root of a checkout. `make help` also lists the targets for contributors."
+_MAKE_INTRODUCTION = "Run these in a checkout. `make help` also lists the targets for contributors."
 _TARGET = re.compile(r"(?m)^([a-z-]+):.*## (.*?)(?:: (make \1 .*))?$")
 
 _Row = tuple[str, str]

@@ -28,7 +28,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         "--format",
         choices=("text", "json", "github"),
         default="text",
-        help="print text (the default), JSON, or the annotations of a GitHub workflow",
+        help="print text (the default), JSON or GitHub annotations",
     )
     parser.add_argument(
         "--rabbitmq",
@@ -43,7 +43,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         help="accept a known finding, as printed in brackets; NAME may contain *; can be repeated",
     )
     parser.add_argument(
-        "--accept-file", type=Path, metavar="FILE", help="accept the findings in this file, one on each line"
+        "--accept-file", type=Path, metavar="FILE", help="accept the findings in this file, one per line"
     )
     parser.add_argument(
         "--diagram", action="store_true", help="print a Mermaid diagram, and move the findings to standard error"

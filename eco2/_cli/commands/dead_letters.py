@@ -13,11 +13,11 @@ EXAMPLE = "retry --queue celery"
 
 _ACTIONS = {
     "list": "Print one line for each dead letter (by default, the oldest 100).",
-    "show": "Print the headers and body of a dead letter as JSON (by default, the oldest).",
+    "show": "Print headers and body as JSON (by default, of the oldest).",
     "retry": "Send dead letters back to their queues.",
     "discard": "Delete dead letters permanently.",
     "archive": "Move dead letters to the archive, which keeps them for 30 days (Eco² only).",
-    "restore": "Move archived dead letters back to their dead-letter queues (Eco² only).",
+    "restore": "Move dead letters back from the archive (Eco² only).",
 }
 
 
@@ -48,7 +48,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         if name in ("list", "show", "discard"):
             add("--archived", action="store_true", help="use the archive instead (Eco² only)")
         if name == "retry":
-            add("--to", metavar="QUEUE", help="send to this queue instead of the original one (CeleryApp and Vhost)")
+            add("--to", metavar="QUEUE", help="send to this queue instead (CeleryApp and Vhost)")
         if name not in ("list", "show"):
             add("--all", action="store_true", help="select all dead letters; required if there is no filter")
             add("--yes", action="store_true", help="change the dead letters instead of doing a dry run")

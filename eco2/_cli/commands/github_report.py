@@ -13,7 +13,7 @@ EXAMPLE = "Preview success report.txt"
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("title", help="a new report replaces the comment that has the same title")
+    parser.add_argument("title", help="a new report replaces the comment with this title")
     parser.add_argument("outcome", choices=OUTCOMES, help="the step's outcome")
     parser.add_argument("output", type=Path, nargs="+", help="files with its output; the first non-empty one is shown")
 

@@ -24,7 +24,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     choice.add_argument("--example", choices=EXAMPLES, default="stack", help=help_text)
     help_text = "deploy the Celery app in this folder; pass the value of `celery --app`, such as shop.tasks:app"
     choice.add_argument("--app", type=_parse_app, metavar="MODULE", help=help_text)
-    choice.add_argument("--update", action="store_true", help="update an existing project to this version of Eco²")
+    choice.add_argument("--update", action="store_true", help="update a project to this version of Eco²")
 
 
 def _parse_app(text: str) -> str:

@@ -1,6 +1,6 @@
 """Write a stack's Kubernetes objects as YAML, without a cluster.
 
-The output has no secrets, but includes scripts that create the Secrets and apply the files in order. A later run
+The output has no secrets. Its scripts create the Secrets and apply the files in order. A later run
 deletes obsolete generated files, and keeps your own. The first run needs the setting rabbitmqImage, which `eco2 setup`
 writes.
 """

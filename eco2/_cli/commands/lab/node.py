@@ -11,7 +11,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument(
         "fault",
         choices=("kill", "start", "cut", "heal"),
-        help="kill or start the node; cut disconnects it, and heal reconnects it",
+        help="cut disconnects the node, and heal reconnects it",
     )
     parser.add_argument("name", help="the node's name, as `kubectl get nodes` shows it")
 

@@ -1,6 +1,6 @@
 """Show the status of the lab.
 
-The exit code is 0 only if this folder's lab is completely up.
+It fails unless this folder's lab is completely up.
 """
 
 from argparse import Namespace
