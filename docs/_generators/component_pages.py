@@ -21,48 +21,27 @@ _VHOST_BEHAVIOUR = """\
 
 | Object | Purpose |
 |---|---|
-| Policy `queue.NAME` | Sets the limits, with priority 100. A queue holds 256 MiB, and then refuses new messages. |
-| Exchange and queue `dlq.NAME` | Keeps up to 256 MiB of dead letters, without expiry. See `dead_letter_policy`. |
+| Policy `queue.NAME` | Has priority 100. The queue holds 256 MiB, and then refuses new messages. |
+| Exchange and queue `dlq.NAME` | Keeps 256 MiB of dead letters, without expiry. |
 | Exchange and queue `retry.NAME` | With `retry_after`, holds a message for that time and then returns it. |
-| Exchange `to.NAME` | Leads only to this queue. Retries and replays use it. |
-| [Alerts and a dashboard](../metrics.md) | They exist if the broker's `cluster` has a Prometheus. |
+| Exchange `to.NAME` | Leads only to this queue. |
 
-A message keeps its routing key on all of these routes. A quorum queue dead-letters at least once, unless you set
-`overflow` to `drop-head`. A classic queue can lose a dead letter when a broker fails.
-
-While `dlq.NAME` is full, further dead letters stay in their queue and count towards its limit. A classic or `drop-head`
-queue would drop them, so its dead-letter queue has no size limit.
+While `dlq.NAME` is full, further dead letters stay in their queue. A classic or `drop-head` queue would drop them, so
+its `dlq.NAME` has no size limit. Such a queue can also lose a dead letter when a broker fails.
 
 ## Unrouted messages
 
-A direct exchange keeps a message that matches none of its bindings in the queue `eco2.unrouted.NAME`. It alerts like a
-dead letter, and you can [send it again](../../how-to/queues.md#resend-unrouted-messages). A policy of the same name
-sets the alternate exchange, so clients need no further permission or argument.
+A direct exchange keeps the messages that match no binding in the queue `eco2.unrouted.NAME`. An alert fires, and you
+can [resend them](../../how-to/queues.md#resend-unrouted-messages). **Above 256 MiB or 100,000 messages, that queue
+drops the oldest.** A message with an `expiration` still expires.
 
-The queue never refuses a publisher. **Above 256 MiB or 100,000 messages, it drops the oldest.** A message with an
-`expiration` still expires.
-
-These exchanges get no such queue:
-
-- One with `keep_unrouted=False`. Use that if publishers rely on `mandatory`, or if the exchange is meant to filter.
-- One of another type, with `existing=True`, or from a definitions file.
-- One with its own alternate exchange, as an argument or in a policy of the component.
-
-Components that declare the same exchange must agree on `keep_unrouted`. A dead letter that the exchange cannot route
-goes to this queue too. With `keep_unrouted=False`, its quorum queue holds it instead, until a binding matches.
-
-Without an alternate exchange, RabbitMQ drops an unrouted message. Publish with confirms and `mandatory` to detect that.
-
-RabbitMQ applies only one policy to an exchange, and yours outrank this one. If yours has no `alternate-exchange`, the
-update and `eco2 doctor` warn that messages are dropped.
-
-The queue is protected. To delete it, name it or its exchange in
-[`eco2:unprotect`](../../how-to/change-a-stack.md#delete-data-on-purpose).
+An exchange gets no such queue if it has `keep_unrouted=False`, `existing=True` or its own alternate exchange, or if it
+comes from a definitions file. A policy of yours that matches the exchange must set `alternate-exchange` itself.
 
 ## What a consumer does
 
-Consume with manual acknowledgements, and make the handler idempotent, because a message can arrive twice.
-[Client libraries](../clients.md) has complete consumers.
+Make the handler idempotent, because a message can arrive twice. [Client libraries](../clients.md) has complete
+consumers.
 
 | To | Do this | Result |
 |---|---|---|
@@ -70,88 +49,42 @@ Consume with manual acknowledgements, and make the handler idempotent, because a
 | Give up | `basic.reject` with `requeue=false` | It goes to `dlq.NAME`. |
 | Retry | `basic.reject` with `requeue=true` | It returns up to `delivery_limit` times, and then goes to `dlq.NAME`. |
 
-A consumer that crashes or loses its connection also causes a redelivery. Classic queues have no delivery limit.
+A crash or a lost connection also causes a redelivery. Classic queues have no delivery limit.
 
-A redelivery is immediate unless the queue has a `redelivery_delay`. That delay also applies after a lost connection,
-and later messages overtake the delayed one. To change the longest delay, set `delayed-retry-max` in `policy`, in
-milliseconds.
-
-RabbitMQ 4.3 counts neither `basic.nack` nor a consumer timeout towards the limit. To slow such a loop, a quorum queue
-delays these redeliveries by one second by default. A queue with a single active consumer does not, to keep its order.
-Nor does one on `RabbitMQ.existing`, or on an image that is an Output or has no version in its tag. To turn the default
-off, pass `policy={"delayed-retry-type": "disabled"}`.
+A redelivery is immediate unless the queue has a `redelivery_delay`. Later messages overtake a delayed one. On RabbitMQ
+4.3, a nacked message waits one second by default. To turn that off, pass `policy={"delayed-retry-type": "disabled"}`.
 
 For a delay on RabbitMQ 4.2 or in a classic queue, set `retry_after`, and republish the message:
 
-1. Read your own counter from a header, such as `retries`. If it has reached your maximum, give up. **RabbitMQ does not
-    limit these retries**, because each is a new message.
+1. Read your own counter from a header, and give up at your maximum. **RabbitMQ does not limit these retries.**
 2. Publish a copy to the exchange `retry.NAME`, with the same routing key, the counter plus one, and no `user_id`.
 3. Wait for the publisher confirm, and then acknowledge the original.
 
-If you lower `retry_after`, new retries wait behind the older ones, which keep their delay.
+If you lower `retry_after`, new retries wait behind the older ones.
 
 ## Dead letters
 
-[`eco2 dead-letters`](../commands.md#eco2-dead-letters) reads `dlq.NAME` through a port-forward, as the broker's default
-user. It refuses if a policy limits that queue's deliveries, because reading could then delete messages.
+[`eco2 dead-letters retry`](../commands.md#eco2-dead-letters) sends a message only to the queue in which it failed. The
+copy keeps its body, routing key, properties and headers, including your retry counter. It loses `user_id`, `expiration`
+and the broker's failure counts. If you interrupt the command, run it again. Its last messages may then arrive twice.
 
-- `--queue NAME` selects the messages that failed in that queue, even if it shares its dead-letter queue with others.
-  `--queue dlq.NAME` selects the whole dead-letter queue.
-- `retry` sends a message only to the queue in which it failed, or to the one in `--to`.
-- `retry` sends an [unrouted message](#unrouted-messages) to its exchange, or to the queue in `--to`. It stays while its
-  key reaches no queue. It has no time, so `--newer-than` skips it.
-- The copy keeps its body, routing key, properties and headers, including your retry counter. It loses `user_id` and the
-  broker's failure counts. RabbitMQ removes `expiration` from a dead letter.
-- A dead letter is deleted after the broker has confirmed its copy. If you interrupt the command, run it again. Its last
-  messages may then arrive twice.
-- A dead letter stays if its queue is full, or if `to.NAME` does not lead to that queue alone. The exit code is then 2.
-- During a memory or disk alarm, `retry` sends nothing and fails. The other actions work.
+`--queue NAME` selects the messages that failed in that queue, and `--queue dlq.NAME` the whole dead-letter queue.
 
 ## Changes by hand
 
-`pulumi up` does not notice changes on the broker. `eco2 doctor` compares the broker with the deployed objects:
-
-| Difference | Result | Fix |
-|---|---|---|
-| A missing object, or a changed policy or permission | Failure | Restart the topology operator. |
-| A queue or exchange with another type, durability or declared argument | Failure | Add one with another name. |
-| A queue or exchange with an undeclared argument | Warning | Add one with another name. |
-| An undeclared policy that outranks yours | Warning | Lower its priority, or narrow its pattern. |
-| An undeclared policy or operator policy that limits your queue | Warning | Unless intended, narrow its pattern. |
-| An undeclared binding to your queue or exchange that no client may create | Warning | Declare or remove it. |
+`pulumi up` does not notice changes on the broker. `eco2 doctor` reports them, and says how to fix each one.
 
 ## Sharing and moving objects
 
-The `Vhost` components of a program can declare the same exchange, queue, binding or policy, with the same
-settings. The first declaration supplies its resource options. The object is deleted when no component declares it any
-more.
+The `Vhost` components of a program can declare the same exchange, queue, binding or policy, with the same settings. The
+object is deleted when no component declares it any more. If another stack declares an exchange, or the vhost's name is
+an Output, declare the exchange once, and pass `existing=True` elsewhere.
 
 To move a queue with its messages, remove it from one component or definitions file, and add it to another component of
 the same vhost **in the same update**. Keep its type and arguments, and move its bindings too.
 
-- If another stack declares an exchange, or the vhost's name is an Output, declare the exchange once. Elsewhere, pass
-    `existing=True`.
-- Two brokers in one namespace can have the same vhost and queue. The newer Kubernetes object gets its broker's name as
-    a suffix.
-
-**Do not remove one of these components with `pulumi destroy --target`.** That command does not run the program, so it
-deletes the shared objects that the component declared first. Remove the component from the program, and run
-`pulumi up`. Do not combine `--target` or `--exclude` with a move.
-
-### Deleting an object that is in use
-
-An update stops before it deletes an object that a `Vhost` still declares, or needs for its dead letters or unroutable
-messages. That happens if you remove a plain custom resource or a `Topology` for the same object, or if only
-`existing=True` is left of an exchange. Restore the declaration, or run the command in the error, which removes the
-resource and its dependents from the state. Their Kubernetes objects stay, and the next update explains how to adopt
-those that you still declare. The check ignores a resource that was deployed with `retain_on_delete`.
-
-The check runs after the update's other changes, and does not know about `--target` or `--exclude`. In these cases it
-only warns:
-
-- The check cannot confirm the deletion. It reads the cluster, and runs `pulumi stack export` for the resource's
-    options. For a resource outside a `Vhost`, it also needs Pulumi's checkpoints, which are on by default.
-- A preview finds a removed component or a removed plain resource. The update itself then stops.
+An update stops before it deletes an object that a `Vhost` still uses, or warns if it cannot tell. **Do not use
+`--target` or `--exclude` to move an object or to destroy a component**, because Pulumi can then delete shared objects.
 
 ## Undoing an adoption
 
@@ -163,15 +96,14 @@ The Kubernetes objects stay, and the operator keeps applying them. **Deleting on
 
 ## Rotating a password
 
-Delete the Secret `COMPONENT.CLIENT.password` in the broker's namespace, and update the stack with a refresh:
+Delete the Secret `COMPONENT.CLIENT.password` in the broker's namespace, and update the stack. This closes the client's
+connections, and replaces the pods that use its `env`.
 
 ```console
 $ CONTEXT=$(pulumi config get kubernetes:context)
 $ kubectl --context "${CONTEXT:?}" -n mq delete secret shop.invoicer.password
 $ pulumi up --refresh
 ```
-
-The update recreates the user, which closes its connections, and replaces the pods that use the client's `env`.
 
 ## Deleting a vhost
 

@@ -5,8 +5,8 @@ import dataclasses
 import inspect
 import re
 import textwrap
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
-from importlib import import_module
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
@@ -39,27 +39,23 @@ _GENERATED = "<!-- Generated from the docstrings by docs/_generators/components.
 _INTRODUCTION = """\
 # Components
 
-These pages describe everything that you can import from `eco2`. Each starts with a complete program. For a walkthrough,
-see [Declare or adopt queues](../how-to/queues.md) or [Deploy your own Celery app](../how-to/celery.md)."""
+These pages describe everything that you can import from `eco2`. Each starts with a complete program."""
 
 _CONVENTIONS = """\
 ## Arguments
 
-Arguments after `*` in a signature are keyword-only. Every component also accepts Pulumi's resource options as `opts`.
-An invalid argument stops the preview with an error that names it.
+Arguments are keyword-only, except those that a signature names. Every component also accepts Pulumi's resource
+options as `opts`. An invalid argument stops the preview with an error that names it.
 
-An `Input[str]` is a string or an Output. An `InputList` or `InputMap` is a list or dict that can contain Outputs, or be
-one. An attribute of the type `Input` is a plain value unless it derives from an Output. See
-[Add the components to an existing Pulumi program](../how-to/existing-program.md).
-
-For components that hold data, the column "On change" gives the
+An `Input` is a plain value or [an Output](../how-to/existing-program.md). An `InputList` or `InputMap` can contain
+Outputs, or be one. The column "On change" gives the
 [effect of changing an argument](../how-to/change-a-stack.md#check-what-a-change-does) after the first deployment."""
 
 _LOWER_LEVEL_INTRODUCTION = """\
 ## Lower-level components
 
-The components above are built from these. Each takes a name, a dataclass with the same name plus `Args`,
-and `opts`. Import both from their module under `eco2.infra.library`, where the fields are documented."""
+The components above are built from these. Each takes a name, a dataclass such as `TopologyArgs`, and `opts`. Import
+both from their module under `eco2.infra.library`, which documents them."""
 
 _SETTINGS_INTRODUCTION = """\
 ## Settings that affect stored data
@@ -76,7 +72,7 @@ def render_pages() -> dict[Path, str]:
 
 def _render_page(page: Page) -> list[str]:
     entries = (block for name in page.names.split() for block in _reference_entry(name, getattr(exports, name)))
-    hint = "[Components](../components.md#arguments) explains the types and columns below."
+    hint = "See [how to read the tables](../components.md#arguments)."
     return [f"# {page.title} reference", f"```python\n{page.example}```", page.behaviour, hint, *entries]
 
 
@@ -86,22 +82,25 @@ def _render_index() -> list[str]:
         for page in PAGES
     )
     blocks = [_INTRODUCTION, _format_table(("Page", "Subject", "Names"), pages), _CONVENTIONS]
-    rows = ((f"`{name}`", f"`{module}`", _summary(name, module)) for name, module in LOWER_LEVEL.items())
-    blocks += [_LOWER_LEVEL_INTRODUCTION, _format_table(("Component", "Module", "Description"), rows)]
-    settings = ((f"`eco2:{key}`", effects.describe_effect(value)) for key, value in sorted(effects.SETTINGS.items()))
-    return [*blocks, _SETTINGS_INTRODUCTION, _format_table(("Setting", "On change"), settings)]
+    rows = ((f"`{name}`", f"`{module}`") for name, module in LOWER_LEVEL.items())
+    blocks += [_LOWER_LEVEL_INTRODUCTION, _format_table(("Component", "Module"), rows)]
+    return [*blocks, _SETTINGS_INTRODUCTION, _format_table(("Settings", "On change"), _setting_rows())]
 
 
-def _summary(name: str, module: str) -> str:
-    return _paragraphs(name, getattr(import_module(f"infra.library.{module}"), name))[0]
+def _setting_rows() -> list[tuple[str, str]]:
+    """Returns one row for the settings that share an effect."""
+    settings = defaultdict(list)
+    for key, value in sorted(effects.SETTINGS.items()):
+        settings[effects.describe_effect(value)].append(f"`eco2:{key}`")
+    return [(", ".join(keys), effect) for effect, keys in settings.items()]
 
 
 def _reference_entry(name: str, item: Any) -> Iterator[str]:
     """Yields the blocks for a function or class, followed by those for its methods."""
     is_called = name not in _RETURNED_BY_METHODS
     yield f"{'###' if '.' in name else '##'} `{name}`"
-    if is_called:
-        yield f"`{name}({_format_signature(item)})`"
+    if is_called and (signature := _format_signature(item)):
+        yield f"`{name}({signature})`"
     for paragraph in _paragraphs(name, item):
         yield textwrap.fill(paragraph, 120, break_long_words=False, break_on_hyphens=False)
     if is_called:
@@ -132,15 +131,15 @@ def _parameters(item: Callable[..., Any]) -> dict[str, inspect.Parameter]:
 
 
 def _format_signature(item: Callable[..., Any]) -> str:
-    """Returns the positional parameters, and an ellipsis for the keyword-only ones."""
+    """Returns the positional parameters, and an ellipsis for any others. Returns "" if none is positional."""
     parameters = _parameters(item).values()
     words = [
         "*" * (parameter.kind is parameter.VAR_POSITIONAL) + parameter.name
         for parameter in parameters
         if parameter.kind < parameter.KEYWORD_ONLY
     ]
-    if len(words) < len(parameters):
-        words += ["..."] if words and words[-1].startswith("*") else ["*", "..."]
+    if 0 < len(words) < len(parameters):
+        words.append("...")
     return ", ".join(words)
 
 

@@ -1,5 +1,6 @@
 """What changing an argument does to a deployed component. tests/preview/test_change_effects.py checks every entry."""
 
+import re
 from collections.abc import Mapping
 from enum import StrEnum
 
@@ -140,4 +141,4 @@ SETTINGS: dict[str, Effects] = {
 def describe_effect(effects: Effects) -> str:
     """Returns the text of a table cell."""
     sentences = (f"{change}: {effect}" if change else effect for change, effect in effects.items())
-    return " ".join(f"{sentence[0].upper()}{sentence[1:]}." for sentence in sentences)
+    return " ".join(re.sub(r"\w", lambda letter: letter[0].upper(), f"{text}.", count=1) for text in sentences)

@@ -42,3 +42,5 @@ def test_light_installation_checks_a_pull_request(tmp_path: Path) -> None:
     assert "without --no-deps" in run("eco2 doctor 2>&1", fails=True)
     (user.folder / "definitions.json").unlink()
     assert "Found 0 mistakes and 0 advisories" in run(job)
+    shutil.copytree(ROOT / "examples" / "topologies", user.folder / "examples" / "topologies")
+    assert "[no-route:invoices]" in run("eco2 check examples/topologies/shop.json", fails=True)

@@ -1,4 +1,11 @@
-"""Decides which of the operators' objects are applied together."""
+"""Decides which of the operators' objects are applied together.
+
+Objects belong together if they refer to the same broker. Two files or folders are alternatives if both declare the same
+RabbitmqCluster, if they build on the same base, or if more than half of one's objects are also in the other.
+
+Otherwise, an object that two files declare is a duplicate. That is a mistake if the files are in one folder or both
+named on the command line. In different subfolders it is an advisory, because those may be environments.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping

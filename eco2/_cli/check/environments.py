@@ -1,4 +1,9 @@
-"""Reads environments, such as dev and prod, from the names of files and folders."""
+"""Reads environments, such as dev and prod, from the names of files and folders.
+
+Siblings whose names differ only by an environment are separate, whatever they contain. So are ``shop/dev/`` and
+``mail/prod/``: one is prod, and the other has a name that no app would have. A file without a counterpart belongs to an
+environment if it is in that environment's folder, or has a name such as ``queues-prod.yaml``.
+"""
 
 import re
 from collections import Counter, defaultdict

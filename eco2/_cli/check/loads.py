@@ -1,4 +1,8 @@
-"""Decides which definitions one broker loads together."""
+"""Decides which definitions one broker loads together.
+
+The files of a folder such as ``definitions.d`` always belong together. Other files do if one uses what another
+declares. A wrong order is certain only in such a folder, or among numbered files.
+"""
 
 import os
 from collections import defaultdict

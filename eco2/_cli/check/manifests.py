@@ -1,4 +1,10 @@
-"""Checks the objects of RabbitMQ's operators, as the policy pack checks those of a stack."""
+"""Checks the objects of RabbitMQ's operators, as the policy pack checks those of a stack.
+
+A step of a kustomization that was not read turns the mistakes that it may solve into advisories. These are the mistakes
+of its own kustomization, and of the objects that use an exchange or a queue which it may change. A chart, a generator
+or a remote resource also excuses the overlays of its base. If it is deployed with the RabbitmqCluster or a Vhost, it
+may declare names for all apps on that broker. It never excuses a typo.
+"""
 
 import re
 from collections import defaultdict

@@ -51,58 +51,51 @@ _GENERATED_LENGTH = 64
 
 @dataclass(frozen=True, kw_only=True)
 class Publisher:
-    """What another program's pods need to send tasks to an app. ``CeleryApp.publisher`` returns it."""
+    """What ``CeleryApp.publisher`` returns."""
 
     secret_name: str
-    """The Secret to list in ``envFrom``. It contains ``CELERY_BROKER_URL``, ``ECO2_CELERY_SETTINGS`` and, with
+    """The Secret to list in ``envFrom``. It has ``CELERY_BROKER_URL``, ``ECO2_CELERY_SETTINGS`` and, with
     ``RedisResults``, ``CELERY_RESULT_BACKEND``.
     """
     fingerprint: pulumi.Output[str]
-    """A digest that changes with the Secret. Set it as a pod annotation, so that a change replaces your pods."""
+    """Set this as a pod annotation, so that a changed Secret replaces your pods."""
     needs: Sequence[pulumi.Resource]
-    """The resources to list in the ``depends_on`` of your pods."""
+    """The ``depends_on`` of your pods."""
     env: Sequence[core.EnvVarArgs]
-    """Add these variables to your container. The hook needs them."""
+    """Add these to your container."""
     volumes: Sequence[core.VolumeArgs]
-    """Add these volumes to your pod. They contain the hook, which applies the Secret's settings to Celery."""
+    """Add these to your pod."""
     volume_mounts: Sequence[core.VolumeMountArgs]
-    """Add these mounts to your container, so that its Python processes load the hook."""
+    """Add these to your container."""
 
 
 class CeleryApp(pulumi.ComponentResource):
-    """Deploys a Celery app from its image. The image needs no code from this project.
+    """Deploys a Celery app from its image, with a namespace, a vhost, queues and a RabbitMQ user for each process.
 
-    The component creates a namespace with default-deny NetworkPolicies, a vhost, a quorum queue and a dead-letter queue
-    for each of the workers' queues, and a Deployment with its own RabbitMQ user for each process. If the cluster has a
-    Prometheus, it also creates alerts and a dashboard. Passwords are generated once, and are encrypted in Pulumi's
-    state.
-
-    An update runs the migration, then replaces the workers, and then all other processes. The component is ready when
-    all pods are ready. See docs/how-to/celery.md for the steps, and docs/reference/celery.md for the guarantees.
+    See docs/how-to/celery.md for the steps, and docs/reference/celery.md for the guarantees.
     """
 
     name: str
     """The app's name."""
     namespace: pulumi.Input[str]
-    """The namespace of the app's pods."""
+    """The pods' namespace."""
     vhost: pulumi.Input[str]
-    """The app's RabbitMQ vhost."""
+    """The app's vhost."""
     queues: Sequence[str]
-    """The names of the queues that the workers consume."""
+    """The workers' queues."""
     namespaces: Sequence[pulumi.Resource]
-    """Use this as the ``depends_on`` of a resource that the pods need, such as a Secret. Depending on the whole app
-    would deadlock, because the app waits for its pods.
+    """The ``depends_on`` of a resource that the pods need, such as a Secret. Depending on the whole app would deadlock.
     """
     service_name: pulumi.Output[str] | None = None
-    """The web process' Service, which listens on port 80. It is ``None`` without ``web``."""
+    """The Service of ``web``, on port 80."""
     url: pulumi.Output[str] | None = None
-    """``https://HOST`` if ``web`` has a host, or else the Service's URL in the cluster. ``None`` without ``web``."""
+    """The public URL of ``web``, or else that of its Service."""
     service_accounts: dict[str, pulumi.Output[str]]
-    """The ServiceAccount of each process: ``worker-KEY``, ``beat``, ``migrate``, ``web`` and ``flower``. They are known
-    before the pods start, so that you can give them cloud roles.
+    """The ServiceAccounts of ``worker-KEY``, ``beat``, ``migrate``, ``web`` and ``flower``. They are known before the
+    pods start.
     """
     secret_names: dict[str, pulumi.Output[str]]
-    """The Secret with each process' secret variables. The keys are those of ``service_accounts``."""
+    """The Secret of each of these processes."""
 
     @accepts_inputs
     def __init__(
@@ -136,39 +129,33 @@ class CeleryApp(pulumi.ComponentResource):
     ) -> None:
         """
         Args:
-            name: The app's name, up to 26 characters. It is the prefix of each object's name.
-            broker: A ``RabbitMQ``, or the result of ``RabbitMQ.existing``. The app uses the broker's ``cluster``, and
-                its provider unless ``opts`` has one.
-            image: The app's image, with a digest or a tag other than ``latest``.
-            app: The value for ``celery --app``, such as ``"shop.tasks:app"``.
-            workers: The worker sets, keyed by names of up to 20 characters. Each becomes the Deployment
-                ``NAME-worker-KEY``. ``None`` means ``{"default": Worker()}``.
-            beat: Pass ``Beat()`` if the app has periodic tasks.
-            results: The result backend. With ``None``, the app keeps its own ``result_backend`` setting.
-            env: Environment variables that are not secret. They override variables from Secrets and ConfigMaps.
-            secret_env: Environment variables to store in a Secret. A change replaces the pods.
-            env_from_secrets: The names of Secrets in the app's namespace. Each key becomes an environment variable.
-            env_from_config_maps: The names of ConfigMaps in the app's namespace. Each key becomes an environment
-                variable.
-            egress: The destinations that the pods may connect to, in addition to the broker, the app's stores and DNS.
-            pod: The user, volumes and placement of all pods.
-            namespace: The app's namespace. It defaults to ``name``. In any other namespace, the vhost is named
-                ``NAMESPACE.NAME``.
-            create_namespace: If ``False``, the namespace must exist, and only the app's own pods get NetworkPolicies.
-            alert_backlog: An alert fires when more than this many tasks wait in a queue.
-            web: The app's web process, if it has one.
-            migrate: A command that must succeed before new pods start, as a list of words or a ``Migration``.
-            flower: Pass ``Flower()`` to monitor workers and tasks in a browser, and to export task metrics.
-            uses: Connects the app to stores. Each key is an environment variable. Each value is a ``PostgreSQL``, a
-                ``Redis``, or the result of their ``format`` method. The app gets network access to these stores, and
-                waits for them.
-            generated_secrets: The names of environment variables that each get 64 random hexadecimal digits. The values
-                are generated once and stored in Secrets.
-            entrypoint: By default, commands bypass the image's ``ENTRYPOINT``. ``True`` passes every command to it as
-                arguments. A list of words is prepended to every command instead.
-            shared: A volume that all pods of the app mount.
-            dead_letter_policy: Overrides keys of the policy of each dead-letter queue, such as ``max-length-bytes``.
-                Dead letters expire only if you set ``message-ttl``, in milliseconds.
+            name: The prefix of each object's name.
+            broker: The app also uses this broker's ``cluster`` and, by default, its provider.
+            image: The image, with a digest or a tag other than ``latest``.
+            app: The value for ``celery --app``.
+            workers: Each becomes the Deployment ``NAME-worker-KEY``. ``None`` means ``{"default": Worker()}``.
+            beat: The scheduler of periodic tasks.
+            results: The result backend. ``None`` keeps the app's own setting.
+            env: Environment variables. They override those from Secrets and ConfigMaps.
+            secret_env: Environment variables to store in a Secret.
+            env_from_secrets: Existing Secrets whose keys become variables.
+            env_from_config_maps: Existing ConfigMaps whose keys become variables.
+            egress: Further destinations that the pods may connect to.
+            pod: The settings of all pods.
+            namespace: Defaults to ``name``. In any other namespace, the vhost is ``NAMESPACE.NAME``.
+            create_namespace: If ``False``, only the app's own pods get NetworkPolicies.
+            alert_backlog: The alert threshold for waiting tasks in a queue.
+            web: The web process.
+            migrate: A command that must succeed before new pods start.
+            flower: A web UI for workers and tasks.
+            uses: Maps variables to a ``PostgreSQL``, a ``Redis``, or the result of their ``format``. The app may
+                connect to these stores.
+            generated_secrets: Variables that each get 64 random hexadecimal digits, generated once.
+            entrypoint: ``True`` passes every command to the image's ``ENTRYPOINT``. A list is prepended to every
+                command instead.
+            shared: A volume that all pods mount.
+            dead_letter_policy: Overrides policy keys of the dead-letter queues, such as ``max-length-bytes`` or
+                ``message-ttl``.
         """
         resource_name = name
         name = choose_object_name(_TYPE, name, opts)
@@ -254,19 +241,14 @@ class CeleryApp(pulumi.ComponentResource):
         control: bool = False,
         opts: pulumi.ResourceOptions | None = None,
     ) -> Publisher:
-        """Lets another program send tasks to this app and read their results.
-
-        Creates a RabbitMQ user that cannot consume tasks, allows the program's pods to reach the broker and Redis, and
-        puts a Secret and the hook into their namespace.
+        """Lets another program's pods send tasks and read their results. They cannot consume tasks.
 
         Args:
-            name: The publisher's name, up to 20 characters.
-            namespace: The existing namespace of the program's pods. It defaults to the app's namespace, where the pods
-                need a NetworkPolicy of yours for all other traffic. If another namespace restricts egress, its owner
-                must allow these connections.
-            labels: The labels of the program's pods. ``None`` allows all pods of the namespace, and is not valid in the
-                app's own namespace.
-            control: Also allows the program to inspect and control workers, revoke tasks, and receive events.
+            name: The publisher's name.
+            namespace: The pods' existing namespace. It defaults to the app's, which denies their other traffic. If
+                another namespace restricts egress, allow the broker and Redis there.
+            labels: The pods' labels. ``None`` allows all pods of another namespace.
+            control: Also allows inspecting and controlling workers, revoking tasks and receiving events.
         """
         self._reserve_publisher(name)
         is_comparable = not namespace or is_plain((namespace, self.namespace))

@@ -31,25 +31,17 @@ from . import checks
 @accepts_inputs
 @dataclass(frozen=True)
 class Scale:
-    """Scales the number of pods with the load.
+    """Scales a ``Web`` by CPU use, which requires metrics-server, or a ``Worker`` by queue length, which requires KEDA.
 
-    ``Web`` scales by CPU use, which requires metrics-server. A ``Worker`` scales by queue length, which requires KEDA
-    in the cluster's ``keda_namespace``. ``eco2 up`` installs both in the lab when they are needed.
-
-    Every 15 s, KEDA counts the waiting and running tasks, except those whose countdown has not ended. After the load
-    has been lower for five minutes, one pod is removed per minute. Kubernetes does not prefer idle pods, but a pod
-    finishes its tasks before it stops. While KEDA cannot reach the broker, the number of pods does not change. ``pulumi
-    up`` does not reset it either.
+    After the load has been lower for five minutes, one pod is removed per minute. It finishes its tasks first.
     """
 
     minimum: int
-    """The minimum number of pods. Workers can use 0: all pods then stop after the queues have been empty for five
-    minutes, or immediately if they have never had a task. The next task waits for a pod to start.
-    """
+    """The minimum number of pods. Workers can use 0."""
     maximum: int
     """The maximum number of pods."""
     tasks_per_pod: pulumi.Input[int] | None = None
-    """The target number of waiting and running tasks per worker pod. ``None`` means five times ``concurrency``."""
+    """The target for waiting and running tasks, without delayed ones. ``None`` means five times ``concurrency``."""
 
     def __post_init__(self) -> None:
         check_integer("Scale's minimum", self.minimum, 0)
@@ -64,25 +56,23 @@ class Pod:
     """The user, volumes and placement of an app's pods."""
 
     uid: pulumi.Input[int] = APP_UID
-    """The user and group ID of the processes and their volumes. It cannot be 0."""
+    """The user and group ID. It cannot be 0."""
     pull_secrets: InputList[str] = ()
-    """The names of the Secrets with credentials for the image registry."""
+    """The Secrets for the image registry."""
     volumes: Mapping[str, core.VolumeArgs] = field(default_factory=dict)
     """Additional volumes, keyed by mount path."""
     writable: Sequence[str] = ()
-    """Writable folders in addition to ``/tmp``. Each pod gets its own copy of the image's files in them, and loses
-    its changes when it is deleted. A pod can hold 2 GiB of such files.
-    """
+    """Writable folders besides ``/tmp``. Each pod gets a temporary copy of the image's files, and can hold 2 GiB."""
     node_selector: InputMap[str] = field(default_factory=dict)
-    """The labels that a node must have to run the pods."""
+    """The required node labels."""
     tolerations: Sequence[core.TolerationArgs] = ()
-    """The node taints that the pods tolerate."""
+    """The tolerated node taints."""
     affinity: core.AffinityArgs | None = None
-    """The pods' affinity. With ``None``, they can run on any node that is not dedicated to the brokers."""
+    """``None`` allows any node that is not dedicated to the brokers."""
     service_account: pulumi.Input[str] = ""
-    """An existing ServiceAccount. If empty, each Deployment gets its own. The API token is never mounted."""
+    """An existing ServiceAccount. The API token is never mounted."""
     service_account_annotations: InputMap[str] = field(default_factory=dict)
-    """Annotations for the ServiceAccounts that the component creates, for example to assign a cloud role."""
+    """Annotations for the generated ServiceAccounts, such as a cloud role."""
     annotations: InputMap[str] = field(default_factory=dict)
     """Annotations for the pods."""
 
@@ -104,9 +94,9 @@ class Container:
     cpu: pulumi.Input[str]
     memory: pulumi.Input[str]
     env: InputMap[str] = field(default_factory=dict)
-    """Environment variables for this process. They override the app's."""
+    """Overrides the app's variables."""
     pod: Pod | None = None
-    """Replaces the app's ``pod`` for this process."""
+    """Replaces the app's ``pod``."""
 
     def __post_init__(self) -> None:
         class_name = type(self).__name__
@@ -126,9 +116,7 @@ class _Process(Container):
     """What workers and beat have in common."""
 
     options: Sequence[pulumi.Input[str]] = ()
-    """Additional Celery command-line options, such as ``--max-tasks-per-child=100`` for a worker or ``--scheduler`` for
-    beat.
-    """
+    """Additional options for Celery's command line."""
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -138,30 +126,24 @@ class _Process(Container):
 @accepts_inputs
 @dataclass(frozen=True, kw_only=True)
 class Worker(_Process):
-    """A set of identical Celery workers, deployed as one Deployment."""
+    """A Deployment of identical Celery workers."""
 
     queues: Sequence[str] = ("celery",)
-    """The queues to consume. Several sets can share a queue. A name must not end in a dot followed by another queue's
-    name.
-    """
+    """The queues to consume. Several workers can share a queue."""
     replicas: int | Scale = 1
-    """The number of pods, or a ``Scale``."""
+    """The number of pods."""
     concurrency: pulumi.Input[int] = 2
-    """The number of tasks that each pod runs at the same time."""
+    """The number of simultaneous tasks in each pod."""
     pool: Literal["prefork", "threads", "gevent", "solo"] = "prefork"
-    """Celery's pool. ``gevent`` must be installed in the image. ``solo`` ignores ``concurrency`` and runs one task at a
-    time. ``threads`` and ``solo`` enforce no time limit.
-    """
+    """Celery's pool. ``gevent`` must be in the image. ``solo`` ignores ``concurrency``."""
     prefetch: pulumi.Input[int] = 1
     """Celery's prefetch multiplier. Raise it for very short tasks."""
     longest_task: pulumi.Input[str] = "10m"
-    """The time limit of a task, from ``"1s"`` to ``"24h"``, such as ``"1h30m"``. A task that exceeds it is killed, and
-    becomes a dead letter. It also determines the pods' grace period and the queues' consumer timeout.
-    """
+    """The time limit of a task, from ``"1s"`` to ``"24h"``. A task that exceeds it becomes a dead letter."""
     cpu: pulumi.Input[str] = "250m"
-    """The CPU request of each pod. The limit is one core per pool process, or the request if that is higher."""
+    """The CPU request. The limit is at least one core per pool process."""
     memory: pulumi.Input[str] = "512Mi"
-    """The memory request and limit of each pod, for all of its processes together."""
+    """The memory request and limit of the whole pod."""
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -187,11 +169,11 @@ class Worker(_Process):
 @accepts_inputs
 @dataclass(frozen=True, kw_only=True)
 class Beat(_Process):
-    """Celery beat, which sends the app's periodic tasks. It runs as the Deployment ``NAME-beat``, with one pod."""
+    """Celery beat, which sends periodic tasks. It runs as ``NAME-beat``."""
 
     storage: pulumi.Input[str] | None = "1Gi"
-    """The size of the volume that records when each task was last sent. Use ``None`` with a database scheduler. Without
-    a volume, the default scheduler restarts its intervals in each new pod.
+    """The volume that records when each task was last sent. Use ``None`` with a database scheduler; the default one
+    would restart its intervals in each pod.
     """
     cpu: pulumi.Input[str] = "50m"
     """The CPU request."""
@@ -211,15 +193,15 @@ class Beat(_Process):
 @accepts_inputs
 @dataclass(frozen=True)
 class Migration(Container):
-    """A command that must succeed before the pods of a new version start. It runs as the Job ``NAME-migrate``."""
+    """A ``migrate`` command with options. It runs as the Job ``NAME-migrate``."""
 
     command: Sequence[pulumi.Input[str]]
-    """The command, as a list of words. For several steps, use ``["sh", "-c", "first && second"]``."""
+    """The command. For several steps, use ``["sh", "-c", "first && second"]``."""
     _: KW_ONLY
     timeout: str = "30m"
     """The time limit for all three attempts together."""
     cpu: pulumi.Input[str] = "100m"
-    """The CPU request. The limit is two cores, or the request if that is higher."""
+    """The CPU request. The limit is at least two cores."""
     memory: pulumi.Input[str] = "1Gi"
     """The memory request and limit."""
 
@@ -241,18 +223,14 @@ class SharedVolume:
     """One volume that all pods of an app can read and write."""
 
     folders: Sequence[str]
-    """The mount paths. Each folder stores its files under the same path within the volume. It gets a copy of the
-    image's files once, when it is first mounted.
-    """
+    """The mount paths. Each gets a copy of the image's files when it is first mounted."""
     _: KW_ONLY
     storage: pulumi.Input[str] = "10Gi"
-    """The size of the volume."""
+    """The volume's size."""
     storage_class: pulumi.Input[str] = ""
-    """The StorageClass. It defaults to the cluster's ``storage_class``."""
+    """Defaults to the cluster's ``storage_class``."""
     read_write_many: bool = False
-    """Set this if the class supports ReadWriteMany, as EFS and NFS do. Otherwise all pods of the app run on one node,
-    and are unavailable while that node is drained or down.
-    """
+    """Set this if the class supports ReadWriteMany. Otherwise, all pods run on one node, and fail with it."""
 
     def __post_init__(self) -> None:
         checks.check_mount_paths("SharedVolume's folders", self.folders)
@@ -266,20 +244,14 @@ class SharedVolume:
 @accepts_inputs
 @dataclass(frozen=True, kw_only=True)
 class RedisResults:
-    """A dedicated Redis with a volume, as the app's result backend. It runs as ``NAME-results``.
-
-    The image needs the package ``redis``. Celery's ``result_expires`` deletes results after one day by default.
-    """
+    """A dedicated, persistent Redis as the result backend. It runs as ``NAME-results``."""
 
     memory: pulumi.Input[str] = "512Mi"
-    """The memory request and limit. Redis refuses new results when they fill half of it, because it needs the rest to
-    rewrite its append-only file.
-    """
+    """The memory request and limit. Redis refuses results when they fill half of it."""
     storage: pulumi.Input[str] = "2Gi"
-    """The size of the volume, at least twice ``memory``."""
+    """The volume's size, at least twice ``memory``."""
     high_availability: bool = False
-    """Runs three servers and three Sentinels on three nodes, with Celery's ``sentinel://`` backend. Turning it on keeps
-    the results. Publishers need the hook, and their pods must be replaced in the same update: see
+    """Runs three servers and three Sentinels. Publishers then need the hook, and must restart in the same update: see
     ``Publisher.fingerprint``.
     """
 
@@ -298,13 +270,10 @@ class RedisResults:
 @accepts_inputs
 @dataclass(frozen=True)
 class ResultsFromSecret:
-    """An external result backend whose URL is in a Secret.
-
-    Add the backend's address to ``egress``. Publishers do not get the URL automatically.
-    """
+    """An external result backend. Add its address to ``egress``. Publishers do not get its URL."""
 
     name: pulumi.Input[str]
-    """The name of a Secret in the app's namespace."""
+    """A Secret in the app's namespace."""
     key: pulumi.Input[str] = "url"
     """The key that contains the URL."""
 
@@ -317,7 +286,7 @@ class ResultsFromSecret:
 @accepts_inputs
 @dataclass(frozen=True)
 class Egress:
-    """A destination that the app's pods may connect to over TCP. Create it with one of the class methods."""
+    """A destination that the app's pods may connect to over TCP."""
 
     server: Peer
     ports: Sequence[pulumi.Input[int]]
@@ -336,12 +305,12 @@ class Egress:
         *ports: pulumi.Input[int],
         labels: Mapping[str, pulumi.Input[str]] | None = None,
     ) -> Self:
-        """Allows connections to the pods behind a Service. Their own NetworkPolicies must also allow the app.
+        """Allows the pods behind a Service. Their own NetworkPolicies must also allow the app.
 
         Args:
             address: The Service, as ``NAME.NAMESPACE``.
-            ports: The ports of the pods, which can differ from the Service's ports.
-            labels: The Service's selector. ``None`` allows these ports on all pods of that namespace.
+            ports: The pods' ports, not the Service's.
+            labels: The Service's selector. ``None`` allows all pods of its namespace.
         """
         namespace = derive(_parse_service_namespace, address)
         name = address.partition(".")[0] if isinstance(address, str) else "service"
@@ -351,21 +320,21 @@ class Egress:
     @classmethod
     @accepts_inputs
     def internet(cls, *ports: pulumi.Input[int]) -> Self:
-        """Allows connections to every public IPv4 address. Private networks and cloud metadata addresses stay blocked.
+        """Allows every public IPv4 address. Private networks and cloud metadata addresses stay blocked.
 
         Args:
-            ports: The TCP ports to allow.
+            ports: The ports.
         """
         return cls(INTERNET, ports)
 
     @classmethod
     @accepts_inputs
     def addresses(cls, cidr: pulumi.Input[str], *ports: pulumi.Input[int]) -> Self:
-        """Allows connections to a network outside the cluster, such as that of a managed database.
+        """Allows a network outside the cluster.
 
         Args:
             cidr: The network, such as ``"10.0.8.0/24"``.
-            ports: The TCP ports to allow.
+            ports: The ports.
         """
         return cls(Addresses((derive(_parse_network, cidr),)), ports)
 

@@ -2,6 +2,9 @@
 
 An ALB takes its request from annotations, and always sends the pod's IP address as the host. GKE copies the readiness
 probe of the serving port if that is an HTTP probe with no header other than ``Host``, and accepts only status 200.
+
+The path is ``health_path``, or ``NGINX_PATH`` with ``static``, or ``/`` without a ``health_path``. For Flower, it is
+``/healthcheck``, below its ``--url-prefix``.
 """
 
 from collections.abc import Collection, Iterable

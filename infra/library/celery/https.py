@@ -30,7 +30,7 @@ def default_annotations(given: Collection[str]) -> dict[str, str]:
     """Returns the annotations that make ingress controllers refuse plain HTTP, unless the ``given`` keys need it.
 
     A class's name does not identify its controller, and each controller ignores the annotations of the others.
-    ingress-nginx redirects by default.
+    ingress-nginx redirects by default. Traefik answers 404, and an ALB does not route the request.
     """
     annotations = {
         # ssl-redirect is not a default, because it also affects all other Ingresses of a shared load balancer.

@@ -20,24 +20,18 @@ _NAME = re.compile(rf"(?=.{{1,253}}$){_LABEL}(\.{_LABEL})*")
 @accepts_inputs
 @dataclass(frozen=True, kw_only=True)
 class Ingress:
-    """Exposes a ``host`` through an Ingress with TLS."""
+    """Exposes a ``host`` through an Ingress with TLS. See Routes in docs/reference/celery.md."""
 
     class_name: pulumi.Input[str] = ""
-    """The IngressClass. If empty, the cluster's default class is used. For GKE's load balancer, name its class, such as
-    ``gce``.
-    """
+    """The IngressClass. Defaults to the cluster's."""
     tls_secret: pulumi.Input[str] = ""
-    """The Secret with the certificate. It defaults to the Service's name followed by ``-tls``."""
+    """The Secret with the certificate. Defaults to ``SERVICE-tls``."""
     issuer: pulumi.Input[str] = ""
     """A ClusterIssuer of cert-manager, which then creates and renews that Secret."""
     annotations: InputMap[str] = field(default_factory=dict)
-    """Annotations for the ingress controller, such as its upload size limit. They override the defaults, which refuse
-    plain HTTP. See docs/reference/celery.md.
-    """
+    """Annotations for the ingress controller. They override the defaults."""
     https_only: bool | None = None
-    """Whether to add the annotations that refuse plain HTTP. Pass ``False`` if TLS ends in front of your proxy. With
-    ``None``, it gets them, but the update of an Ingress that was deployed without them is refused.
-    """
+    """Pass ``False`` to accept plain HTTP. ``None`` means ``True`` for a new Ingress."""
 
     def __post_init__(self) -> None:
         check_type("Ingress' https_only", self.https_only, bool, None)
@@ -51,22 +45,15 @@ class Ingress:
 @accepts_inputs
 @dataclass(frozen=True)
 class HTTPRoute:
-    """Exposes a ``host`` through an existing Gateway.
-
-    The Gateway holds the certificate. Its listener must allow routes from the app's namespace.
-    """
+    """Exposes a ``host`` through an existing Gateway, which holds the certificate and must allow the app's namespace."""
 
     gateway: pulumi.Input[str]
     """The Gateway, as ``"NAMESPACE/NAME"``."""
     listener: pulumi.Input[str] = ""
-    """The name of the HTTPS listener. If empty, the route attaches to every listener that accepts it, and redirects
-    plain HTTP if the Gateway supports that. See docs/reference/celery.md.
-    """
+    """The name of the HTTPS listener. If empty, the route attaches to all listeners."""
     _: KW_ONLY
     https_only: bool | None = None
-    """Whether a route without a ``listener`` redirects plain HTTP. Pass ``False`` if TLS ends in front of the Gateway.
-    With ``None``, it redirects, but the update of a route that was deployed without the redirect is refused.
-    """
+    """Whether a route without a ``listener`` redirects plain HTTP. ``None`` means ``True`` for a new route."""
 
     def __post_init__(self) -> None:
         check_type("HTTPRoute's https_only", self.https_only, bool, None)
@@ -81,12 +68,12 @@ class Server(Container):
     """What the web process and Flower have in common."""
 
     host: pulumi.Input[str] = ""
-    """The public hostname. If empty, the server is not exposed outside the cluster."""
+    """The public hostname, if there is one."""
     route: Ingress | HTTPRoute | None = None
     """How to expose ``host``. ``None`` means ``Ingress()``."""
     clients: Sequence[pulumi.Input[str]] | None = None
-    """The namespaces whose pods may connect, such as that of your ingress controller. ``None`` allows every address if
-    ``host`` is set, and no namespace otherwise.
+    """The namespaces that may connect, such as your ingress controller's. ``None`` allows everyone if ``host`` is set,
+    and else nobody.
     """
 
     def __post_init__(self) -> None:
@@ -110,32 +97,28 @@ class Server(Container):
 @accepts_inputs
 @dataclass(frozen=True)
 class Web(Server):
-    """The app's web process, deployed as the Deployment and Service ``NAME-web``.
+    """The app's web process, which runs as ``NAME-web``.
 
-    It can send tasks, inspect workers and revoke tasks. The app's workers can always connect to it.
+    It can send tasks, inspect workers and revoke tasks. The workers can always connect to it.
     """
 
     command: Sequence[pulumi.Input[str]] = ()
-    """The command, as a list of words. If empty, the image's own ``ENTRYPOINT`` and ``CMD`` run."""
+    """If empty, the image's own ``ENTRYPOINT`` and ``CMD`` run."""
     _: KW_ONLY
     port: pulumi.Input[int] = 8000
-    """The port on which the command listens, on all addresses. The Service's port is 80."""
+    """The port on which the command listens, on all addresses."""
     replicas: int | Scale = 1
-    """The number of pods, or a ``Scale``, which keeps CPU use near 70 % of ``cpu``. Use 0 for maintenance."""
+    """The number of pods. A ``Scale`` keeps CPU use near 70 % of ``cpu``."""
     health_path: pulumi.Input[str] = ""
-    """A path that returns a status below 400 when the pod is ready. The probe sends ``host``, or else ``localhost``, as
-    the Host header. If empty, a pod is ready as soon as its port is open, which can be before the app has loaded.
-    GKE's load balancer needs a path that returns 200.
+    """A path that returns a status below 400 when the pod is ready. The probe's Host header is ``host``, or else
+    ``localhost``. If empty, an open port counts as ready.
     """
     cpu: pulumi.Input[str] = "250m"
-    """The CPU request of each pod. The limit is two cores, or the request if that is higher."""
+    """The CPU request. The limit is at least two cores."""
     memory: pulumi.Input[str] = "512Mi"
-    """The memory request and limit of each pod."""
+    """The memory request and limit."""
     static: Mapping[str, str] = field(default_factory=dict)
-    """Folders that nginx serves to everyone, keyed by URL path, such as ``{"/static/": "/app/staticfiles"}``. A folder
-    can be in the image, be filled when the web process starts, or be in a ``SharedVolume``. The app gets all other
-    requests. See docs/reference/celery.md.
-    """
+    """Folders that nginx serves to everyone, keyed by URL path, such as ``{"/static/": "/app/staticfiles"}``."""
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -159,15 +142,13 @@ class Web(Server):
 @accepts_inputs
 @dataclass(frozen=True, kw_only=True)
 class Flower(Server):
-    """Flower, a web UI for workers, tasks and queue lengths. It runs as ``NAME-flower``.
+    """A web UI for workers, tasks and queue lengths. It runs as ``NAME-flower``, and keeps its history only in memory.
 
-    The app's image needs the package ``flower``. The user is ``admin``, and the generated password is in the Secret
-    ``NAME-flower-login-password``. Flower keeps its history only in memory. If the cluster has a Prometheus, Flower
-    also provides the metrics of task failures and durations.
+    The user is ``admin``, and the password is in the Secret ``NAME-flower-login-password``.
     """
 
     options: Sequence[pulumi.Input[str]] = ()
-    """Additional options for ``celery flower``, such as ``["--natural-time"]``."""
+    """Additional options for ``celery flower``."""
     cpu: pulumi.Input[str] = "50m"
     """The CPU request."""
     memory: pulumi.Input[str] = "384Mi"

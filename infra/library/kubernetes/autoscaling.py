@@ -1,4 +1,8 @@
-"""Autoscalers for a Deployment: by CPU (HorizontalPodAutoscaler) or by queue length (KEDA)."""
+"""Autoscalers for a Deployment: by CPU (HorizontalPodAutoscaler) or by queue length (KEDA).
+
+Kubernetes does not prefer idle pods when it scales down. With a minimum of 0, KEDA stops all pods after the queues have
+been empty for five minutes, or at once if they have never had a task.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -83,24 +83,22 @@ def format_utc(name: str, time: str) -> str:
 @accepts_inputs
 @dataclass(frozen=True, kw_only=True)
 class Bucket:
-    """A path in an existing S3 bucket, and the credentials for it. Without keys, the pods' IAM role is used."""
+    """A path in an existing S3 bucket. Without keys, the pods' IAM role is used."""
 
     url: pulumi.Input[str]
     """The bucket and path, such as ``s3://my-backups/prod``."""
     endpoint: pulumi.Input[str] = ""
-    """The URL of an S3-compatible service. Leave it empty for AWS."""
+    """The URL of an S3-compatible service other than AWS."""
     access_key_id: pulumi.Input[str] = field(default="", repr=False)
-    """The access key ID. It is stored in a Secret."""
+    """The access key ID."""
     secret_access_key: pulumi.Input[str] = field(default="", repr=False)
-    """The secret access key. It is stored in a Secret."""
+    """The secret access key."""
     role_arn: pulumi.Input[str] = ""
-    """On EKS, an IAM role to use instead of keys. The pods' ServiceAccount has the same name as the component."""
+    """On EKS, an IAM role for the database's ``service_account``."""
     cidrs: InputList[str] = (ANYWHERE,)
-    """The address ranges of the S3 service. They are ignored if ``endpoint`` is a Service in the cluster."""
+    """The addresses of an S3 service outside the cluster."""
     pod_identity: bool = False
-    """On EKS, uses the ServiceAccount's Pod Identity association instead of keys or ``role_arn``. Turning it on
-    restarts the instances one at a time, because only new pods get the credentials.
-    """
+    """On EKS, uses Pod Identity instead of keys or ``role_arn``."""
 
     def __post_init__(self) -> None:
         _check_bucket_url(self.url)
@@ -126,16 +124,16 @@ class Bucket:
 @accepts_inputs
 @dataclass(frozen=True, kw_only=True)
 class Backups:
-    """Scheduled base backups, and continuous archiving of the write-ahead log between them."""
+    """Scheduled base backups, and continuous archiving of the write-ahead log."""
 
     bucket: Bucket
-    """Where the backups are stored. A database writes to a folder with its name, which must be empty at first."""
+    """The database writes to a folder with its name, which must be empty at first."""
     schedule: pulumi.Input[str] = "0 3 * * *"
-    """When base backups run, as five cron fields in UTC. The first backup runs immediately."""
+    """Five cron fields, in UTC. The first backup runs immediately."""
     retention_days: pulumi.Input[int] = 30
-    """How many days back you can restore. Older backups are deleted."""
+    """How many days back you can restore."""
     max_age_hours: pulumi.Input[int] = 26
-    """An alert fires when the last successful base backup is older than this."""
+    """The alert threshold for the last base backup's age."""
 
     def __post_init__(self) -> None:
         check_schedule("schedule", self.schedule)
@@ -151,9 +149,9 @@ class Restore:
     bucket: Bucket
     """Where the backups are stored."""
     name: pulumi.Input[str] = ""
-    """The name of the ``PostgreSQL`` that created the backups. It defaults to the new database's name."""
+    """The ``PostgreSQL`` that created them. Defaults to the new one's name."""
     time: pulumi.Input[str] = ""
-    """The point in time to restore, such as ``2026-03-01T14:30:00Z``. It defaults to the end of the archive."""
+    """A time such as ``2026-03-01T14:30:00Z``. Defaults to the end of the archive."""
 
     def __post_init__(self) -> None:
         if self.name:

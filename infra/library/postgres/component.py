@@ -58,23 +58,16 @@ _COPY_TIMEOUTS = pulumi.CustomTimeouts(create="2h", update="2h", delete="10m")
 
 
 class PostgreSQL(Store):
-    """Runs PostgreSQL with CloudNativePG: one instance, or a primary with standbys.
+    """Runs PostgreSQL with CloudNativePG, in a namespace that denies other traffic.
 
-    The component creates a namespace with default-deny NetworkPolicies, the operator, backups and monitoring. It is
-    ready when every instance is ready and, with ``backups``, archiving works. Clients must depend on it. See
+    In ``uses``, it provides the URL ``postgresql://{user}:{password}@{host}:{port}/{database}``. See
     docs/explanation/failover.md for the guarantees with standbys.
-
-    In the ``uses`` argument of ``CeleryApp``, it provides the URL
-    ``postgresql://{user}:{password}@{host}:{port}/{database}``.
-
-    The databases and stacks of a cluster share the operator; see docs/how-to/several-stacks.md. To install it,
-    ``cluster`` needs the manifest's checksum.
     """
 
     name: str
-    """The name of the CloudNativePG Cluster."""
+    """The CloudNativePG Cluster's name."""
     namespace: pulumi.Input[str]
-    """The namespace of the instances."""
+    """The instances' namespace."""
     host: pulumi.Input[str]
     """The primary's hostname within the cluster."""
     port: int = flows.PORT
@@ -82,15 +75,15 @@ class PostgreSQL(Store):
     pods: Pods
     """The instances, as the server of a ``Flow``."""
     password: pulumi.Output[str]
-    """The owner's password, as a secret."""
+    """The owner's password."""
     url: pulumi.Output[str]
-    """The connection URL, as a secret."""
+    """The connection URL."""
     service_name: pulumi.Output[str]
     """The Service behind ``host``."""
     secret_name: pulumi.Output[str]
     """The Secret with the owner's ``username`` and ``password``."""
     service_account: pulumi.Output[str]
-    """The instances' ServiceAccount. It is known before they start, so that you can give it a cloud role."""
+    """The instances' ServiceAccount. It is known before they start."""
     url_template = "postgresql://{user}:{password}@{host}:{port}/{database}"
 
     @accepts_inputs
@@ -118,32 +111,26 @@ class PostgreSQL(Store):
     ) -> None:
         """
         Args:
-            name: The name of the CloudNativePG Cluster. Its pods are ``NAME-1``, ``NAME-2`` and so on.
-            password: The password of ``owner``. A change takes effect without a restart. ``None`` generates one and
-                stores it in the Secret ``NAME-password``.
-            cluster: The Kubernetes cluster: its StorageClass, nodes, DNS, Prometheus and images. ``None`` uses the
-                stack's settings.
-            namespace: The namespace of the instances. It defaults to ``name``.
-            database: The database to create at the first start.
-            owner: The role that owns the database. The superuser can log in over the network only if this is
-                ``postgres``.
-            clients: The namespaces whose pods may connect, in addition to the apps that list the database in ``uses``.
-            instances: 1, or at least 3 for a primary with standbys on separate nodes. A single instance is unavailable
-                while its pod restarts. You can raise the number later without changing the data or the URL, but commits
-                wait until the first standby has copied the database.
-            storage: The volume size of each instance.
+            name: The CloudNativePG Cluster's name.
+            password: The owner's password. ``None`` generates one.
+            cluster: Defaults to the stack's settings.
+            namespace: Defaults to ``name``.
+            database: The database to create.
+            owner: The role that owns it. The superuser can log in remotely only if this is ``postgres``.
+            clients: The namespaces that may connect, besides the apps that use it.
+            instances: 1, or at least 3 for a primary with standbys. If you raise it from 1, commits wait until a
+                standby has copied the database.
+            storage: Each instance's volume.
             resources: The CPU and memory of each instance.
             parameters: PostgreSQL settings, such as ``{"max_connections": 200}``.
-            backups: Scheduled backups to an S3 bucket. By default, there are no backups.
-            restore: The backups from which a new database is restored.
-            install_operator: Installs CloudNativePG's operator. It stays in the cluster when the database is removed.
+            backups: Scheduled backups to an S3 bucket.
+            restore: The backups to start from.
+            install_operator: Installs CloudNativePG. It stays when the database is removed.
             operator_namespace: The operator's namespace, if ``install_operator`` is ``False``.
-            create_namespaces: Creates the namespaces of the instances and the operator, with their NetworkPolicies. If
-                ``False``, they must exist, and their owner must allow the traffic.
-            extensions: Extensions that the superuser creates before any app starts, such as ``["cube",
-                "earthdistance"]``. List each one after those that it requires. The image must contain them. An
-                extension that you remove from the list stays in the database. If the update times out, ``eco2 doctor``
-                shows PostgreSQL's error. This needs CloudNativePG 1.26 or later. The default image lacks PostGIS.
+            create_namespaces: If ``False``, the instances' and the operator's namespaces must exist and allow the
+                traffic.
+            extensions: Extensions to create, each after those that it requires. Removing one does not drop it. They
+                need CloudNativePG 1.26, and must be in the image, which by default lacks PostGIS.
         """
         cluster = cluster or cluster_from_config()
         resource_name = name

@@ -31,34 +31,31 @@ _VIEWER_TAG = "management"
 
 @dataclass(frozen=True, kw_only=True)
 class VhostClient:
-    """What a client needs to connect to a vhost. ``Vhost.client`` returns it."""
+    """What ``Vhost.client`` returns."""
 
     env: Sequence[core.EnvVarArgs]
-    """Add these variables to your container: ``RABBITMQ_URL``, its parts ``RABBITMQ_HOST``, ``RABBITMQ_PORT``,
-    ``RABBITMQ_VHOST``, ``RABBITMQ_USERNAME`` and ``RABBITMQ_PASSWORD``, and ``RABBITMQ_CA``. The last one has the PEM
-    certificates to trust, and is empty without TLS. Your pods then wait for the queues and the user, and are replaced
-    when a value changes. With ``addresses``, the list is empty.
+    """Add these to your container: ``RABBITMQ_URL``, ``RABBITMQ_HOST``, ``RABBITMQ_PORT``, ``RABBITMQ_VHOST``,
+    ``RABBITMQ_USERNAME``, ``RABBITMQ_PASSWORD`` and ``RABBITMQ_CA`` (PEM). A changed value replaces your pods. Empty
+    with ``addresses``.
     """
     secret_name: pulumi.Output[str]
-    """The Secret with the same keys, in the client's namespace. Mount ``RABBITMQ_CA`` from it if you need a file. With
-    ``addresses``, it is in the broker's namespace, and has only ``password``.
-    """
+    """The Secret with the same keys. With ``addresses``, it is in the broker's namespace, and has only ``password``."""
     url: pulumi.Output[str]
-    """The AMQP URL, with the login. It is secret."""
+    """The AMQP URL, with the login."""
     password: pulumi.Output[str]
-    """The password alone. It is secret."""
+    """The password alone."""
     host: pulumi.Input[str]
-    """The hostname in the URL. With ``addresses``, it is the hostname or IP address of the load balancer."""
+    """The host in the URL."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class VhostViewer:
-    """A login for the management UI. ``Vhost.viewer`` returns it."""
+    """What ``Vhost.viewer`` returns."""
 
     username: pulumi.Input[str]
     """``NAMESPACE.COMPONENT.VIEWER``, with the broker's namespace."""
     password: pulumi.Output[str]
-    """The generated password. It is secret."""
+    """The generated password."""
 
 
 def locate_client(

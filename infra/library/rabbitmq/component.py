@@ -46,17 +46,13 @@ _LONGEST_NAME = 45
 
 
 class RabbitMQ(pulumi.ComponentResource):
-    """Runs a RabbitMQ cluster with the RabbitMQ cluster operator and topology operator.
+    """Runs a RabbitMQ cluster, with its operators and a namespace that denies other traffic.
 
-    The component creates a namespace with default-deny NetworkPolicies, the operators, a RabbitmqCluster and its
-    monitoring. It is ready when every replica is ready. Clients must depend on it.
-
-    The brokers and stacks of a cluster share the operators; see docs/how-to/several-stacks.md. To install them,
-    ``cluster`` needs the manifests' checksums.
+    Brokers share the operators: see docs/how-to/several-stacks.md.
     """
 
     name: pulumi.Input[str]
-    """The name of the RabbitmqCluster and its Service."""
+    """The RabbitmqCluster's name."""
     namespace: pulumi.Input[str]
     """The RabbitmqCluster's namespace."""
     cluster: Cluster
@@ -66,17 +62,17 @@ class RabbitMQ(pulumi.ComponentResource):
     port: pulumi.Input[int]
     """The AMQP port: 5671 with TLS, else 5672."""
     ca_certificate: pulumi.Input[str]
-    """PEM certificates that clients trust. Empty without TLS."""
+    """The PEM certificates that clients trust."""
     management_url: pulumi.Input[str]
-    """The URL of the management API within the cluster."""
+    """The management API's URL within the cluster."""
     reference: dict[str, pulumi.Input[str]]
-    """The value for the ``cluster`` argument of ``Topology`` and ``User``."""
+    """The ``cluster`` argument for ``Topology`` and ``User``."""
     pods: Pods
     """The brokers, as the server of a ``Flow``."""
     secret_name: pulumi.Output[str]
     """The Secret with the administrator's ``username`` and ``password``."""
     namespaces: Sequence[pulumi.Resource] = ()
-    """Use this as the ``depends_on`` of a resource that the brokers need to start, such as ``tls_secret``."""
+    """The ``depends_on`` of a resource that the brokers need, such as ``tls_secret``."""
     version: Version | None = None
     """Internal: None for an existing broker, and for an image that is an Output or has no version in its tag."""
     is_on_any_cluster = False
@@ -109,31 +105,25 @@ class RabbitMQ(pulumi.ComponentResource):
         """
         Args:
             name: The name of the RabbitmqCluster and its Service.
-            cluster: The Kubernetes cluster: its StorageClass, nodes, DNS, Prometheus and images. The broker's apps use
-                it too. ``None`` uses the stack's settings.
-            namespace: The namespace of the brokers. It defaults to ``name``.
-            replicas: An odd number of brokers, each on its own node. Three survive the loss of a node.
-            storage: The volume size of each broker, at least twice its memory limit.
+            cluster: The broker's apps use it too. Defaults to the stack's settings.
+            namespace: Defaults to ``name``.
+            replicas: An odd number of brokers, each on its own node.
+            storage: Each broker's volume, at least twice its memory limit.
             resources: The CPU and memory of each broker.
-            plugins: Plugins in addition to management and metrics, such as ``rabbitmq_shovel``.
-            additional_config: Your own rabbitmq.conf lines, such as ``"channel_max = 256"``. They override the
-                component's lines. A broker does not start if it does not know a key, so try them on a disposable
-                stack. They are stored in a ConfigMap, so include no password.
-            tls_secret: A Secret in the brokers' namespace with ``tls.crt`` and ``tls.key`` for ``NAME.NAMESPACE.svc``.
-                You create and renew it. AMQP then accepts only TLS. The management API, metrics and traffic between
-                brokers stay unencrypted.
-            tls_ca: The PEM certificates of the CA that signed ``tls.crt``. Clients trust only these.
+            plugins: Further plugins, such as ``rabbitmq_shovel``.
+            additional_config: Overriding lines for rabbitmq.conf. An unknown key keeps the broker from starting.
+                Include no password, because they are stored in a ConfigMap.
+            tls_secret: Your Secret with ``tls.crt`` and ``tls.key`` for ``NAME.NAMESPACE.svc``. AMQP then accepts only
+                TLS. The management API, metrics and traffic between brokers stay unencrypted.
+            tls_ca: The PEM certificates of the CA that signed ``tls.crt``.
             delay_start_seconds: How long a broker waits for its DNS name before it starts.
-            termination_grace_seconds: How long a stopping broker may take to hand over its queues. The minimum is 30.
-            allowed_namespaces: The namespaces from which the topology operator accepts users and queues for this
-                broker. Anyone who can create a rabbitmq.com ``User`` in one of them can create an administrator.
-                ``None`` allows those of this program's apps, and keeps an allowed namespace while it has such objects.
-                To add an app of another stack, list the namespaces of all apps. ``["*"]`` allows all. Delete a
-                namespace's objects before you remove it from your list, because the operator refuses deletions too.
-            install_operators: Installs both operators. They stay in the cluster when the broker is removed.
+            termination_grace_seconds: How long a stopping broker may take. The minimum is 30.
+            allowed_namespaces: The namespaces that may declare users, including administrators, and queues. ``None``
+                allows this program's apps, and ``["*"]`` allows all. For an app of another stack, list the namespaces
+                of all apps. Delete a namespace's objects before you remove it.
+            install_operators: Installs both operators. They stay when the broker is removed.
             operators_namespace: The topology operator's namespace, if ``install_operators`` is ``False``.
-            create_namespaces: Creates the namespaces of the brokers and the operators, with their NetworkPolicies. If
-                ``False``, they must exist, and their owner must allow the traffic.
+            create_namespaces: If ``False``, the brokers' and operators' namespaces must exist and allow the traffic.
         """
         cluster = cluster or cluster_from_config()
         resource_name = name
@@ -192,24 +182,18 @@ class RabbitMQ(pulumi.ComponentResource):
         network_policies: bool = False,
         opts: pulumi.ResourceOptions | None = None,
     ) -> "RabbitMQ":
-        """Refers to an existing RabbitmqCluster, which this program neither changes nor deletes.
+        """Refers to a RabbitmqCluster that this program neither changes nor monitors. Both operators must be installed.
 
-        Both operators must be installed. The RabbitmqCluster's annotation ``rabbitmq.com/topology-allowed-namespaces``
-        must list the namespace of each ``CeleryApp``. For a ``RabbitMQ`` of another stack, set ``allowed_namespaces``
-        there.
-
-        The broker is not monitored. Its apps are monitored only with RabbitMQ 4, and only if Prometheus can reach the
-        brokers' port 15692 without TLS.
+        Its annotation ``rabbitmq.com/topology-allowed-namespaces`` must list the namespace of each ``CeleryApp``.
+        Monitoring the apps needs RabbitMQ 4, and its port 15692 without TLS.
 
         Args:
             name: The RabbitmqCluster's name.
             namespace: The RabbitmqCluster's namespace.
-            cluster: The Kubernetes cluster, for the apps that use the broker. ``None`` uses the stack's settings.
-            tls_ca: The PEM certificates of the CA that signed the brokers' certificate. If empty, clients do not use
-                TLS.
-            network_policies: Set this if NetworkPolicies protect the brokers, as they do if another stack created them
-                with ``RabbitMQ``. Each app then adds a policy that allows it. Otherwise leave it off, because the first
-                policy would block all other clients.
+            cluster: The broker's apps use it. Defaults to the stack's settings.
+            tls_ca: The PEM certificates of the brokers' CA. If empty, clients do not use TLS.
+            network_policies: Set this only if NetworkPolicies already protect the brokers, as with a ``RabbitMQ`` of
+                another stack. Each app then adds one for itself.
         """
         return ExistingRabbitMQ(name, namespace, cluster or cluster_from_config(), tls_ca, network_policies, opts)
 
@@ -217,15 +201,13 @@ class RabbitMQ(pulumi.ComponentResource):
     def admit(
         self, name: str, namespace: pulumi.Input[str], flows: Iterable[Flow], opts: pulumi.ResourceOptions | None = None
     ) -> list[pulumi.Resource]:
-        """Allows clients to connect, with a NetworkPolicy in the brokers' namespace. ``CeleryApp`` calls this for you.
-
-        Returns the resources that the clients must wait for.
+        """Allows clients to connect, and returns the resources that they must wait for. ``CeleryApp`` calls this for
+        you.
 
         Args:
-            name: A name for the clients that is unique within their namespace.
-            namespace: The namespace of their ``User`` objects. The broker allows it, unless ``allowed_namespaces``
-                is set and lacks it.
-            flows: The clients' connections. Flows to other servers than ``pods`` are ignored.
+            name: A name that is unique in the clients' namespace.
+            namespace: The namespace of their ``User`` objects.
+            flows: Their connections. Only those to ``pods`` count.
         """
         fallback = f"{name}.{namespace if is_plain(namespace) else ''}.{self.pulumi_resource_name}"
         servers = [] if self.is_on_any_cluster else [self]

@@ -25,17 +25,13 @@ class Exchange:
     arguments: Mapping[str, Any] = field(default_factory=dict, hash=False)
     """RabbitMQ's own arguments, such as ``alternate-exchange``."""
     durable: bool = True
-    """Whether the exchange survives a restart of the broker."""
+    """Whether it survives a restart of the broker."""
     auto_delete: bool = False
-    """Whether RabbitMQ deletes the exchange with its last binding."""
+    """Deletes the exchange with its last binding."""
     existing: bool = False
-    """Refers to an exchange that someone else declares, so that bindings and clients can name it. In a ``Topology``,
-    setting this on a deployed exchange deletes it.
-    """
+    """Refers to an exchange that someone else declares. In a ``Topology``, setting this deletes a deployed exchange."""
     keep_unrouted: bool = True
-    """In a ``Vhost``, a direct exchange keeps the messages that match no binding. Pass ``False`` to drop them, or if
-    publishers rely on the ``mandatory`` flag to get them back.
-    """
+    """Whether a ``Vhost``'s direct exchange keeps the messages that match no binding."""
 
 
 @accepts_inputs
@@ -48,36 +44,27 @@ class Queue:
     type: str = "quorum"
     """``quorum``, ``classic`` or ``stream``. A stream has no default limits, dead letters or retries."""
     bindings: Mapping[str, Sequence[str]] = field(default_factory=dict, hash=False)
-    """The routing keys that the queue receives, by exchange. For a fanout exchange, pass an empty list."""
+    """The routing keys, by exchange. For a fanout exchange, pass an empty list."""
     delivery_limit: pulumi.Input[int] | None = None
-    """How often a quorum queue redelivers a message before it becomes a dead letter. ``None`` means 10, and -1 means no
-    limit. Retries through ``retry_after`` do not count, nor does ``basic.nack`` on RabbitMQ 4.3.
-    """
+    """How often a quorum queue redelivers a message. ``None`` means 10, and -1 means no limit."""
     redelivery_delay: pulumi.Input[str] = ""
-    """How long a failed message waits before its first redelivery, from ``"1s"`` to ``"24h"``. The second wait is twice
-    as long, the third three times, and so on up to ten times. It needs a quorum queue and RabbitMQ 4.3.
+    """The wait before the first redelivery, from ``"1s"`` to ``"24h"``. Each further wait grows by as much, up to ten
+    times. It needs a quorum queue and RabbitMQ 4.3.
     """
     retry_after: pulumi.Input[str] = ""
-    """Adds a retry queue with this delay, from ``"1s"`` to ``"24h"``. The consumer must republish failed messages
-    to it, which no client library does by itself.
-    """
+    """Adds a retry queue with this delay, from ``"1s"`` to ``"24h"``. The consumer must republish to it."""
     policy: Mapping[str, pulumi.Input[str | int]] = field(default_factory=dict, hash=False)
-    """Further keys of the queue's policy, such as ``message-ttl``. They override the defaults. Your own
-    ``dead-letter-exchange`` replaces the dead-letter queue. A key that the queue's type does not support is refused,
-    because RabbitMQ would ignore the whole policy.
-    """
+    """Overrides policy keys, such as ``message-ttl``. A ``dead-letter-exchange`` replaces the dead-letter queue."""
     dead_letter_policy: Mapping[str, pulumi.Input[str | int]] = field(default_factory=dict, hash=False)
-    """Overrides keys of the dead-letter queue's policy, such as ``max-length-bytes``. Dead letters expire only if you
-    set ``message-ttl``, in milliseconds.
-    """
+    """Overrides policy keys of the dead-letter queue, such as ``max-length-bytes`` or ``message-ttl``."""
     defaults: bool = True
     """If ``False``, the queue gets no default limits, dead-letter queue, metrics or alerts."""
     arguments: Mapping[str, Any] = field(default_factory=dict, hash=False)
-    """RabbitMQ's own arguments, such as ``x-single-active-consumer``. Prefer ``policy``, which can change."""
+    """RabbitMQ's own arguments. Prefer ``policy``, which can change."""
     durable: bool = True
-    """Whether the queue survives a restart of the broker. Only a classic queue can be transient."""
+    """Only a classic queue can be transient."""
     auto_delete: bool = False
-    """Whether RabbitMQ deletes a classic queue when its last consumer leaves."""
+    """Deletes a classic queue when its last consumer leaves."""
 
 
 @accepts_inputs
@@ -86,15 +73,15 @@ class Binding:
     """Routes an exchange's messages to a queue or to another exchange. A change replaces the binding."""
 
     exchange: str
-    """The exchange that the messages come from."""
+    """The source."""
     queue: str = ""
-    """The queue that receives them."""
+    """The destination."""
     to_exchange: str = ""
-    """The exchange that receives them, instead of a queue."""
+    """The destination, if it is an exchange."""
     routing_key: str = ""
     """The routing key, or a pattern for a topic exchange."""
     arguments: Mapping[str, Any] = field(default_factory=dict, hash=False)
-    """RabbitMQ's own arguments, such as ``x-match`` and the headers for a headers exchange."""
+    """RabbitMQ's own arguments, such as ``x-match``."""
 
 
 @accepts_inputs

@@ -1,7 +1,10 @@
 """Stops an update that would delete a broker's object that a ``Vhost`` still uses.
 
-The check runs when the program has ended, because only then is it known which resources the program has dropped. It
-refuses an update only if the state shows that Pulumi will delete the resource. If anything is uncertain, it warns.
+The check runs when the program has ended, because only then is it known which resources the program has dropped. The
+update's other changes are made by then, and the check does not know about ``--target`` or ``--exclude``.
+
+It refuses an update only if the state shows that Pulumi will delete the resource. If anything is uncertain, it warns.
+It needs to read the cluster and ``pulumi stack export``, and for a resource outside a ``Vhost``, Pulumi's checkpoints.
 """
 
 import shlex

@@ -49,7 +49,10 @@ def to_milliseconds(duration: str) -> int:
 
 
 def _needs_nack_delay(queue: Queue) -> bool:
-    """Since 4.3, the delivery limit does not count ``basic.nack``, so a failing consumer would loop at full speed."""
+    """Since 4.3, the delivery limit counts neither ``basic.nack`` nor a consumer timeout.
+
+    A failing consumer would therefore loop at full speed.
+    """
     has_own_keys = any("delayed-retry-" in key for key in (*queue.policy, *queue.arguments))
     # Later messages overtake a delayed one.
     is_ordered = queue.arguments.get("x-single-active-consumer")

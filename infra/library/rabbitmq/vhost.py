@@ -37,15 +37,9 @@ _LONGEST_NAME = 31
 
 
 class Vhost(pulumi.ComponentResource):
-    """Declares exchanges, queues, bindings and policies in a RabbitMQ vhost. Its objects are in the broker's namespace.
+    """Declares exchanges, queues, bindings and policies in a vhost. See docs/how-to/queues.md for the steps.
 
-    The component is ready when the broker has all of them. Its queues and exchanges are protected, unless the broker's
-    ``cluster`` turns off ``protect_data``. It never deletes the vhost itself, so several components and stacks can
-    share one. See docs/how-to/queues.md for the steps.
-
-    A routing mistake stops the update before any of these objects changes.
-
-    The property ``diagram`` is the topology as Mermaid text.
+    Several components and stacks can share a vhost. The property ``diagram`` is the topology as Mermaid text.
     """
 
     name: str
@@ -75,25 +69,21 @@ class Vhost(pulumi.ComponentResource):
     ) -> None:
         """
         Args:
-            name: The component's name, up to 31 characters.
-            broker: A ``RabbitMQ``, or the result of ``RabbitMQ.existing``. The component uses the broker's ``cluster``,
-                and its provider unless ``opts`` has one.
+            name: The component's name.
+            broker: The component also uses this broker's ``cluster`` and, by default, its provider.
             exchanges: The exchanges.
             queues: The queues.
-            bindings: Bindings that ``Queue`` cannot express: those with arguments, and those between exchanges.
-            policies: Policies for exchanges, and for queues that have no policy of their own.
-            vhost: The vhost's name. It defaults to ``name``.
-            create_vhost: Creates the vhost, unless it is ``/``. Pass ``False`` for a vhost that someone else manages,
-                because the operator would reset its description, tags and default queue type.
-            default_queue_type: The type of a durable queue that a client declares without ``x-queue-type``. It applies
-                only if the component creates the vhost.
-            tags: The vhost's tags in the management UI. They apply only if the component creates the vhost.
-            max_connections: The broker refuses further connections to the vhost. A limit needs topology operator 1.17,
-                and a vhost that the component creates.
-            max_queues: The broker refuses further queues in the vhost. Temporary and dead-letter queues count too.
-            alert_backlog: An alert fires when more than this many messages wait in a queue, including delayed ones.
-            accept: The routing mistakes to keep, named as in the error that refuses them or as ``eco2 check`` prints
-                them, such as ``no-route:invoices``. They apply to the whole vhost, and to the policy pack too.
+            bindings: Bindings with arguments, and those between exchanges.
+            policies: Policies for exchanges, and for queues without their own.
+            vhost: Defaults to ``name``.
+            create_vhost: Pass ``False`` for a vhost that someone else manages, or the operator resets its settings. The
+                next four arguments apply only to a created vhost. ``/`` is never created.
+            default_queue_type: The type of a durable queue that a client declares without ``x-queue-type``.
+            tags: The vhost's tags in the management UI.
+            max_connections: The limit for connections. Limits need topology operator 1.17.
+            max_queues: The limit for queues, including temporary and dead-letter queues.
+            alert_backlog: The alert threshold for waiting messages in a queue.
+            accept: The routing mistakes to keep in the whole vhost, such as ``no-route:invoices``.
         """
         self.name = choose_object_name(_TYPE, name, opts)
         check_name("A Vhost's name", self.name, _LONGEST_NAME)
@@ -136,24 +126,19 @@ class Vhost(pulumi.ComponentResource):
         accept: Sequence[str] = (),
         opts: pulumi.ResourceOptions | None = None,
     ) -> "Vhost":
-        """Declares exactly the exchanges, queues, bindings and policies of a RabbitMQ definitions file.
+        """Declares exactly the exchanges, queues, bindings and policies of a definitions file, without defaults or
+        alerts.
 
-        Those that the broker already has are adopted, with their messages. The queues get no defaults and no alerts.
-        One warning names what is left out, such as users, shovels and other vhosts. Their passwords and hashes reach
-        neither the state nor a log.
+        Existing ones are adopted with their messages. Users and shovels are left out, and their passwords reach neither
+        the state nor a log.
 
         Args:
-            name: The component's name, up to 31 characters.
-            path: A JSON file of up to 16 MiB, relative to the program's folder. It can be hand-written, or the export
-                of a broker or of one vhost, from RabbitMQ 3.8 or later.
-            broker: A ``RabbitMQ``, or the result of ``RabbitMQ.existing``. Only the latter gets the ``ha-*`` keys of
-                policies, which RabbitMQ 4 refuses.
-            vhost: The vhost to read from the file, and to use on the broker. It defaults to ``/``, unless the
-                file's topology belongs to another vhost.
-            create_vhost: Creates the vhost with the file's tags, limits and default queue type, unless it is ``/``.
-                Pass ``False`` to adopt a running vhost, because the operator would clear its description. Its limits
-                then stay as they are, as they do with a topology operator before 1.17.
-            accept: The routing mistakes to keep, as in ``Vhost``.
+            name: The component's name.
+            path: A JSON file from RabbitMQ 3.8 or later, relative to the program's folder.
+            broker: Only a ``RabbitMQ.existing`` gets the ``ha-*`` keys of policies.
+            vhost: Defaults to ``/``, unless the file's topology belongs to another vhost.
+            create_vhost: Pass ``False`` to adopt a running vhost, which then keeps its description and limits.
+            accept: The routing mistakes to keep.
         """
         file = read_definitions(Path(path), vhost or "/", supports_mirroring=isinstance(broker, ExistingRabbitMQ))
         if file.vhost_hint and not vhost:
@@ -196,32 +181,25 @@ class Vhost(pulumi.ComponentResource):
         egress_policy: bool = False,
         opts: pulumi.ResourceOptions | None = None,
     ) -> VhostClient:
-        """Lets your pods, or a service outside the cluster, consume and publish.
+        """Creates a user with only these permissions, its Secret, and network access to the broker.
 
-        Creates a RabbitMQ user with only these permissions, puts its Secret into the pods' namespace, and allows the
-        pods to reach the broker's AMQP port. By default, the user cannot declare or delete anything. See
-        docs/reference/clients.md for the settings of common client libraries.
+        ``declares``, ``subscribes``, ``temporary_queues`` and ``replies`` allow more than their purpose: see
+        docs/reference/clients.md.
 
         Args:
-            name: The client's name, up to 31 characters.
-            namespace: The existing namespace of the pods.
-            pods: The labels of the pods. An empty dict selects all pods of the namespace.
-            addresses: The IPv4 ranges of a client outside the cluster, in place of ``namespace`` and ``pods``. The
-                broker needs TLS. It gets one internal load balancer for AMQP, which admits the ranges of all such
-                clients.
-            consumes: The queues that the client may consume and purge. It may also publish their retries.
-            publishes: The exchanges that the client may publish to. ``to.QUEUE`` leads to one queue, and
-                ``amq.default`` to all queues of the vhost.
-            declares: The queues and exchanges that the client may declare again, and the queues that it may bind again.
-                This also lets it delete them, and add or remove any binding between those queues and their exchanges.
-            subscribes: The exchanges that the client may bind temporary queues to. It implies ``temporary_queues``, and
-                lets the client read every message of those exchanges.
-            temporary_queues: Lets the client declare and consume queues with generated names, such as for replies. They
-                have no limits or alerts. It can also use another client's non-exclusive one, if it knows the name.
-            replies: Lets the client answer requests at their ``reply_to``. Replies use the default exchange, so it can
-                also publish to every queue of the vhost.
-            egress_policy: Set this if NetworkPolicies restrict the pods' egress. It adds one that allows the broker and
-                DNS. Otherwise leave it off, because the pods' first egress policy blocks their other connections.
+            name: The client's name.
+            namespace: The pods' existing namespace.
+            pods: The pods' labels. An empty dict selects all pods.
+            addresses: The IPv4 ranges of a client outside the cluster, in place of ``namespace`` and ``pods``.
+            consumes: The queues that it may consume, purge and retry.
+            publishes: The exchanges that it may publish to. ``to.QUEUE`` leads to one queue, and ``amq.default`` to
+                all.
+            declares: The queues and exchanges that it may declare, bind and delete.
+            subscribes: The exchanges that it may bind temporary queues to. Implies ``temporary_queues``.
+            temporary_queues: Lets it declare and consume queues with generated names.
+            replies: Lets it answer requests, and so publish to every queue.
+            egress_policy: Allows egress to the broker and DNS. Set this only if NetworkPolicies already restrict the
+                pods' egress, or it blocks their other connections.
         """
         user = self._reserve_user("client", name)
         peer = locate_client(name, namespace, pods, addresses, has_egress_policy=egress_policy)
@@ -239,12 +217,11 @@ class Vhost(pulumi.ComponentResource):
 
     @accepts_inputs
     def viewer(self, name: str, *, opts: pulumi.ResourceOptions | None = None) -> VhostViewer:
-        """Lets a person see this vhost's queues, rates and consumers in the management UI.
-
-        The user cannot read, publish, purge or delete anything, and sees no other vhost.
+        """Creates a login for the management UI that sees only this vhost, and can neither read messages nor change
+        anything.
 
         Args:
-            name: The viewer's name, up to 31 characters.
+            name: The viewer's name.
         """
         rights = Rights(name=self._reserve_user("viewer", name), namespace=self._broker.namespace)
         return self._plan_user(rights, opts).declare_viewer()

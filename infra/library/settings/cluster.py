@@ -90,9 +90,8 @@ LIBRARY_SETTINGS = frozenset(
 def cluster_from_config() -> cluster.Cluster:
     """Returns the ``Cluster`` that the stack's ``eco2:`` settings describe. Components without ``cluster`` call it.
 
-    It works in a project of any name. A setting that the project omits keeps the default of ``Cluster``. Raises
-    ``SettingsError`` for an invalid or unknown setting, and for one that only Eco²'s own stack reads. Your program can
-    read any ``eco2:`` setting itself, if its code has the name in quotes, as in ``config.get("backupUrl")``.
+    Raises ``SettingsError`` for an invalid or unknown setting, and for one that only Eco²'s own stack reads, unless
+    your program reads it too, as in ``config.get("backupUrl")``.
     """
     check_whole_stack()
     allow_unprotecting_whole_stack()
