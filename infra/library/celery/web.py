@@ -45,7 +45,10 @@ class Ingress:
 @accepts_inputs
 @dataclass(frozen=True)
 class HTTPRoute:
-    """Exposes a ``host`` through an existing Gateway, which holds the certificate and must allow the app's namespace."""
+    """Exposes a ``host`` through an existing Gateway.
+
+    The Gateway holds the certificate, and must allow the app's namespace.
+    """
 
     gateway: pulumi.Input[str]
     """The Gateway, as ``"NAMESPACE/NAME"``."""
@@ -72,8 +75,8 @@ class Server(Container):
     route: Ingress | HTTPRoute | None = None
     """How to expose ``host``. ``None`` means ``Ingress()``."""
     clients: Sequence[pulumi.Input[str]] | None = None
-    """The namespaces that may connect, such as your ingress controller's. ``None`` allows everyone if ``host`` is set,
-    and else nobody.
+    """The namespaces that may connect, such as your ingress controller's. ``None`` allows every address if ``host`` is
+    set, and no namespace otherwise.
     """
 
     def __post_init__(self) -> None:
