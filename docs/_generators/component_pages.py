@@ -69,7 +69,7 @@ copy keeps its body, routing key, properties and headers, including your retry c
 and the broker's failure counts. If you interrupt the command, run it again. Its last messages may then arrive twice.
 
 `--queue NAME` selects the messages that failed in that queue, and `--queue dlq.NAME` the whole dead-letter queue.
-You need permission to forward a port, and to read the Secret of the broker's default user.
+You need the permissions `pods/exec` and `pods/portforward`, and the Secret of the broker's default user.
 
 ## Changes by hand
 
