@@ -1,6 +1,6 @@
 # A production stack: three brokers on dedicated nodes, and at least two pods of each user-facing service.
 # `eco2 setup --stack prod` adds images, secrets, checksums and cluster-specific settings (docs/how-to/production.md).
-# It asks for a token issuer, a certificate and backups, and enables per-user limits and high availability.
+# It asks for a token issuer, a certificate and backups, and enables a daily limit per user and high availability.
 # The API is private until you open it (docs/how-to/production.md#open-the-api).
 # Setup's first run sets aws:region and awsClusterName to match the cluster (docs/how-to/aws.md), or disables AWS.
 config:

@@ -332,7 +332,7 @@ config:
     default: false
     description: >-
       Whether the stack serves real users. The checks then report what production lacks. For Eco²'s own stack, setup
-      also asks for a token issuer, a certificate and backups.
+      also asks for a token issuer, a certificate and backups, and `userOpenScans` defaults to 5.
   highAvailability:
     type: boolean
     default: false
@@ -741,8 +741,10 @@ config:
       API answers 429.
   userOpenScans:
     type: integer
-    default: 0
-    description: Maximum number of unfinished scans per user. Beyond it, the API answers 429. 0 means no limit.
+    default: -1
+    description: >-
+      Maximum number of unfinished scans per user. Beyond it, the API answers 429. 0 means no limit. -1 means 5 if the
+      stack sets `authIssuer` or `production`, and otherwise no limit.
   userScansPerDay:
     type: integer
     default: 0

@@ -2,7 +2,7 @@
 
 import json
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Annotated, Any
 from urllib.parse import urlsplit
 
@@ -54,6 +54,10 @@ class Autoscaled(Replicated):
         return None if self.scaling == FIXED else self.max_replicas
 
 
+_AUTOMATIC = -1
+_OPEN_SCANS = 5
+"""The automatic limit of a user's open scans. It keeps one user's import from filling the model's queue."""
+
 AWS_CONTROLLER = "service.k8s.aws/nlb"
 _ANNOTATION_NAME = re.compile(r"([a-z0-9][a-z0-9.-]{0,252}/)?[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?")
 _HAVE_SETTINGS = {
@@ -99,7 +103,7 @@ class ApiSettings(Autoscaled):
     """Empty means ClusterIP, without the user's consent to removing a load balancer."""
     outbox_max_entries: Annotated[int, Key("outboxMaxEntries", at_least(1))]
     state_ttl_seconds: Annotated[int, Key("stateTtlSeconds", at_least(60))]
-    user_open_scans: Annotated[int, Key("userOpenScans", at_least(0))]
+    user_open_scans: Annotated[int, Key("userOpenScans", at_least(_AUTOMATIC))]
     user_scans_per_day: Annotated[int, Key("userScansPerDay", at_least(0))]
     client_cidrs: Annotated[str, Key("clientCidrs", check_optional_cidrs)]
     allows_anonymous: Annotated[bool, Key("apiAllowAnonymous")]
@@ -123,6 +127,12 @@ class ApiSettings(Autoscaled):
                 f"apiLoadBalancerTargets ip needs apiLoadBalancerClass {AWS_CONTROLLER} (got "
                 f"{self.load_balancer_class!r}). Set that class, or unset apiLoadBalancerTargets."
             )
+
+    def with_default_limit(self, *, has_real_users: bool) -> "ApiSettings":
+        """Fills in the limit of open scans, unless the stack has chosen one."""
+        if self.user_open_scans != _AUTOMATIC:
+            return self
+        return replace(self, user_open_scans=_OPEN_SCANS if has_real_users else 0)
 
     @property
     def has_ip_targets(self) -> bool:

@@ -139,6 +139,8 @@ class Settings:
     def __post_init__(self) -> None:
         threads = (self.worker.most_replicas or self.worker.replicas) * self.worker.concurrency
         object.__setattr__(self, "alerts", self.alerts.with_default_thresholds(threads))
+        has_real_users = self.availability.production or bool(self.gateway.issuer)
+        object.__setattr__(self, "api", self.api.with_default_limit(has_real_users=has_real_users))
         self._check_gateway_settings()
         check_exposure(self.api, self.own_gateway, is_internal=self.has_internal_load_balancer)
         check_stores(self.move, self.backups, is_high=self.availability.high, has_own_postgres=self.has_own_postgres)

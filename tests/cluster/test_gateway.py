@@ -141,7 +141,7 @@ def block(shell: Shell, name: str) -> None:
 
 def assert_blocked_soon(shell: Shell, gateways: list[str], issuer: Issuer) -> None:
     name = uuid.uuid4().hex
-    token = issuer.token(jti=name)
+    token = issuer.token(name, jti=name)
     assert {post(gateway, token).status_code for gateway in gateways} == {202}
     block(shell, name)
 
@@ -163,7 +163,8 @@ def test_token_blocking_reaches_all_pods_after_broker_restart(
 def test_key_rotation_rejects_no_valid_token(shell: Shell, gateways: list[str], issuer: Issuer) -> None:
     issuer.published = [Key()]
     publish(shell, issuer)
-    assert {post(gateway, issuer.token()).status_code for gateway in gateways * 4} == {202}
+    # One user would reach the limit of open scans.
+    assert {post(gateway, issuer.token(uuid.uuid4().hex)).status_code for gateway in gateways * 4} == {202}
 
 
 def test_gateway_denies_requests_when_authz_is_down(shell: Shell, gateways: list[str], issuer: Issuer) -> None:

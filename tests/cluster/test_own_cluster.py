@@ -135,7 +135,7 @@ def test_setup_and_doctor_need_neither_root_nor_go(user: NewUser, shared_dir: Pa
 
 
 @pytest.mark.usefixtures("setup_output")
-def test_prod_setup_sets_user_limits_and_passes_preview(user: NewUser) -> None:
+def test_prod_setup_sets_a_daily_limit_and_passes_preview(user: NewUser) -> None:
     user.run_shell("eco2 init production")
     secrets = (
         "ECO2_BACKUP_ACCESS_KEY_ID=id ECO2_BACKUP_SECRET_ACCESS_KEY=key ECO2_ALERT_URL=https://alerts.example/hook"
@@ -148,7 +148,6 @@ def test_prod_setup_sets_user_limits_and_passes_preview(user: NewUser) -> None:
     user.run_shell(f"export {secrets} && {SETUP} --stack prod {answers} {flags}", "production")
 
     settings = user.settings("prod", "production")
-    assert int(settings["userOpenScans"]) > 0
     assert int(settings["userScansPerDay"]) > 0
     plan = user.run_shell(
         "pulumi preview --policy-pack policies --policy-pack-config policies/prod.json", "production"

@@ -16,7 +16,7 @@ from infra.library.settings.cluster import LIBRARY_SETTINGS
 from infra.library.settings.keys import declarations
 from infra.library.settings.unread_settings import list_unread_settings
 
-_USER_LIMITS = {"userOpenScans": "5", "userScansPerDay": "200"}
+_DAILY_LIMIT = {"userScansPerDay": "200"}
 
 
 def is_production(stack: Stack) -> bool:
@@ -81,11 +81,12 @@ def check_production(stack: Stack) -> Iterator[Finding]:
         return
     settings = program.load_settings(stack)
     setup = f"eco2 setup --stack {stack.name}"
-    if unset := {key: value for key, value in _USER_LIMITS.items() if not stack.is_chosen(key)}:
-        yield warning_finding("user limits", "Users have no limit on the number of scans.", unset)
+    if stack.is_chosen("userScansPerDay"):
+        open_scans = settings.api.user_open_scans or "unlimited"
+        daily_scans = settings.api.user_scans_per_day or "unlimited"
+        yield ok_finding("user limits", f"userOpenScans is {open_scans} and userScansPerDay is {daily_scans}.")
     else:
-        limits = " and ".join(f"{key} is {stack.get_int(key) or 'unlimited'}" for key in _USER_LIMITS)
-        yield ok_finding("user limits", f"{limits}.")
+        yield warning_finding("user limits", "Users have no daily limit of scans.", _DAILY_LIMIT)
     yield from _check_backups(stack, has_own_postgres=settings.has_own_postgres)
     if settings.alerting.receivers is not None:
         yield ok_finding("alerts", "Alerts have a receiver. No test alert is sent.")

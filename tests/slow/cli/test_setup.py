@@ -100,7 +100,8 @@ def test_prod_setup_remembers_none_and_accepts_later_value(user: User) -> None:
     assert user.setup(f"{PROD} {OPT_OUT_FLAGS}") == 0
     config = user.config("prod")
     before = user.files()
-    assert (config["highAvailability"], config["userOpenScans"], config["awsClusterName"]) == ("true", "5", "")
+    assert (config["highAvailability"], config["userScansPerDay"], config["awsClusterName"]) == ("true", "200", "")
+    assert "userOpenScans" not in config
     assert config["postgresOperatorImage"].endswith(DIGEST)
     assert user.setup("--stack prod") == 0
     assert user.files() == before

@@ -28,7 +28,6 @@ AS_DOCUMENTED = ISSUER | {
     "apiUrl": "https://api.example.com/",
     "apiLoadBalancerClass": "service.k8s.aws/nlb",
     "apiLoadBalancerScheme": "internet-facing",
-    "userOpenScans": "5",
     "userScansPerDay": "200",
     "highAvailability": True,
 }
@@ -96,12 +95,13 @@ def test_documented_prod_settings_give_no_warnings(monkeypatch: pytest.MonkeyPat
     assert not warnings(monkeypatch, **AS_DOCUMENTED)
 
 
-def test_user_limits_apply_only_when_set(prod: Recording) -> None:
+def test_user_limits_reach_the_api(dev: Recording, prod: Recording) -> None:
     def limits(stack: Recording) -> dict[str, str]:
         [container] = stack.one("Deployment", "scan-api").spec["template"]["spec"]["containers"]
         return {entry["name"]: entry["value"] for entry in container["env"] if entry["name"].startswith("USER_")}
 
-    assert limits(prod) == {"USER_OPEN_SCANS": "0", "USER_SCANS_PER_DAY": "0"}
+    assert limits(dev) == {"USER_OPEN_SCANS": "0", "USER_SCANS_PER_DAY": "0"}
+    assert limits(prod) == {"USER_OPEN_SCANS": "5", "USER_SCANS_PER_DAY": "0"}
     assert limits(run_stack("prod", **AS_DOCUMENTED)) == {"USER_OPEN_SCANS": "5", "USER_SCANS_PER_DAY": "200"}
 
 
@@ -131,7 +131,7 @@ def test_user_limits_apply_only_when_set(prod: Recording) -> None:
         ({"nodeCidrs": "10.0.0.1/8"}, "nodeCidrs: .* has host bits set"),
         ({"corsOrigins": "https://a.example,*"}, r"corsOrigins: '\*' is not an origin"),
         ({"authAudienceClaim": "azp"}, "aud, client_id"),
-        ({"userOpenScans": -1}, "0 or more"),
+        ({"userOpenScans": -2}, "-1 or more"),
     ],
 )
 def test_invalid_exposure_settings_are_rejected(overlay: dict[str, Any], message: str) -> None:

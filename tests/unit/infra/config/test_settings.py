@@ -192,3 +192,22 @@ def test_webhook_secret_must_be_empty_or_long() -> None:
     check_webhook_secret("webhookSecret", "")
     with pytest.raises(SettingsError, match="16 or more"):
         check_webhook_secret("webhookSecret", "short")
+
+
+ISSUER = {"authIssuer": "https://id.example", "authAudience": "eco2", "authJwksUri": "https://id.example/keys"}
+
+
+@pytest.mark.parametrize(
+    ("overlay", "limit"),
+    [
+        ({}, 0),
+        ({"production": True}, 5),
+        (ISSUER, 5),
+        ({"userOpenScans": 2}, 2),
+        ({"production": True, **ISSUER, "userOpenScans": 0}, 0),
+    ],
+)
+def test_open_scans_are_limited_by_default_with_an_issuer_or_in_production(
+    overlay: dict[str, object], limit: int
+) -> None:
+    assert load(**overlay).api.user_open_scans == limit
