@@ -8,6 +8,7 @@ before.
 """
 
 import json
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -15,6 +16,9 @@ import pytest
 
 from app import topology
 from eco2._base.paths import TOPOLOGY_OPERATOR_NEXT
+from eco2._cli.doctor.isolation import check_isolation
+from eco2._cli.findings import Severity
+from eco2._engine.kubectl import ClusterClient
 from infra.services import namespaces
 from lab.clients.brokers import run_rabbitmqctl
 from lab.clients.shell import Shell
@@ -153,10 +157,25 @@ def test_connectivity_check_reports_missing_and_extra_flows(pods: list[Pod], she
     ]
 
 
+def test_doctor_fails_only_if_a_forbidden_connection_succeeds(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
+    for variable in ("PATH", "KUBECONFIG"):
+        monkeypatch.setenv(variable, shell.environment[variable])
+
+    def wait_for_state(state: Severity) -> None:
+        deadline = time.monotonic() + 60
+        scan_pods = [*shell.ready_pods("scan", "celery-beat"), *shell.ready_pods("scan", "scan-api")]
+        while (finding := check_isolation(ClusterClient(), scan_pods)).state is not state:
+            assert time.monotonic() < deadline, finding.text
+
+    with extra_policy(shell, "scan", "Ingress"), extra_policy(shell, "scan", "Egress"):
+        wait_for_state(Severity.FAILED)
+    wait_for_state(Severity.OK)
+
+
 @contextmanager
 def extra_policy(shell: Shell, namespace: str, side: str) -> Iterator[None]:
     """Adds a policy during the block that opens this direction for all pods in a namespace."""
-    name = "a-row-too-many"
+    name = f"a-row-too-many-{side.lower()}"
     policy = {
         "apiVersion": "networking.k8s.io/v1",
         "kind": "NetworkPolicy",

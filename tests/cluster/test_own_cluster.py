@@ -142,6 +142,7 @@ def test_prod_setup_sets_a_daily_limit_and_passes_preview(user: NewUser) -> None
     )
     answers = (
         "--issuer https://issuer.example --audience eco2 --jwks-uri https://issuer.example/jwks.json "
+        "--encrypted-storage yes "
         "--certificate none --backup-url s3://backups/eco2 --backup-endpoint http://s3.s3.svc:8333 --alerts webhook"
     )
     flags = f"--app-image {user.settings('dev')['appImage']} {user.image_flags('postgresImage')}"

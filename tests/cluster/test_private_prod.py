@@ -20,7 +20,8 @@ def user() -> Iterator[NewUser]:
         user = create_new_user(folder, releases)
         user.run_shell("eco2 init")
         images = user.image_flags("postgresOperator", "postgresCluster", "alertmanager")
-        answers = f"--issuer later --alerts none --set highAvailability=false --app-image {user.images['appImage']}"
+        answers = f"--issuer none --alerts none --set highAvailability=false --app-image {user.images['appImage']}"
+        answers += " --encrypted-storage no"
         sizes = " ".join(f"--set {key}={value}" for key, value in find_lab_defaults({"config": {}}).items())
         user.run_shell(f"echo any-model-key | {SETUP} {LAB_FLAGS} {answers} {images} {sizes}")
         user.run_shell("pulumi up --yes --skip-preview")
@@ -39,6 +40,7 @@ def test_stack_has_no_public_service_and_needs_no_exemption(user: NewUser) -> No
 def test_doctor_scans_through_a_port_forward(user: NewUser) -> None:
     output = user.run_shell("eco2 doctor --stack prod").stdout
     assert "reward decision completed" in output
+    assert re.findall(r"(?m)^(\w+) +network policies: ", output) == ["ok"], output
     assert re.search(r"(?m)^ok +dead-letter routes: ", output), output
     assert user.run_shell("pulumi stack output api_port_forward").stdout.strip() in output
     assert re.search(r"rabbitmq version: rabbitmq/eco2-rabbitmq runs RabbitMQ 4\.\d", output), output

@@ -134,7 +134,7 @@ def user(monkeypatch: pytest.MonkeyPatch) -> Iterator[NewUser]:
             profile.write(f"deactivate\n{package.exports} PULUMI_SKIP_CONFIRMATIONS=true\n")
         user = replace(current, package=package)
         images = user.image_flags("postgresOperator", "postgresCluster", "alertmanager")
-        answers = f"--issuer later --alerts none --set highAvailability=false --registry {REGISTRY}/own"
+        answers = f"--issuer none --alerts none --set highAvailability=false --registry {REGISTRY}/own"
         answers += f" {ACCESS}"
         sizes = " ".join(f"--set {key}={value}" for key, value in find_lab_defaults({"config": {}}).items())
         user.run_shell("eco2 init")

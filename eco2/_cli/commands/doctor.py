@@ -1,14 +1,8 @@
 """Check a stack and its cluster, and report how to fix problems.
 
-If the waste-sorting application is deployed, doctor also sends a test scan. The exit code is 0 only if no check fails.
-Doctor warns if a running broker's release series is out of community support, and prints the steps to upgrade it.
-It also compares each broker's exchanges, queues, bindings, policies, users and permissions with the deployed ones.
-
-Doctor changes no settings. It omits problems that follow from another one, so run it again after each fix. It needs the
-permissions pods/exec and nodes/proxy. The scan belongs to the user eco2-doctor, or to the user of TOKEN. It counts
-towards that user's limits, and leaves a dead letter if it fails.
-
-If `eco2 up` has deployed the stack from this folder, doctor checks that lab, unless you pass --config-file.
+Doctor changes no settings, and exits with 1 if a check fails. It omits problems that follow from another one, so run it
+again after each fix. It also sends a test scan to the waste-sorting application. It needs the permissions pods/exec and
+nodes/proxy.
 """
 
 from argparse import ArgumentParser, Namespace
@@ -23,10 +17,18 @@ EXAMPLE = "--stack dev"
 def add_arguments(parser: ArgumentParser) -> None:
     add_stack_name(parser, "the stack to check")
     add = parser.add_argument
-    add("--no-scan", action="store_true", help="skip the test scan, which makes two model calls")
+    help_text = (
+        "skip the test scan. It makes two model calls, counts towards the limits of the user eco2-doctor or the user "
+        "of TOKEN, and leaves a dead letter if it fails"
+    )
+    add("--no-scan", action="store_true", help=help_text)
     add("--photo", type=Path, metavar="FILE", help="scan this photo instead of the sample")
     add("--url", help="the API's address (default: a kubectl port-forward); set TOKEN to send an access token")
-    add("--config-file", type=Path, metavar="FILE", help="read this file instead of Pulumi.<stack>.yaml")
+    help_text = (
+        "read this file instead of Pulumi.<stack>.yaml. Without it, doctor checks the lab if `eco2 lab up` has "
+        "deployed the stack from this folder"
+    )
+    add("--config-file", type=Path, metavar="FILE", help=help_text)
 
 
 def run(checkout: Checkout, arguments: Namespace) -> int:

@@ -1,22 +1,8 @@
 """Prepare a stack's settings and images for `pulumi up`.
 
-Setup ties the stack to the current kube context, or to the one in --set kubernetes:context=NAME. Later commands use
-that context, whichever is current. Setup asks you to rename a context whose name other clusters have, such as default.
-It inspects the cluster, and asks for what it cannot detect. On kind, k3d, minikube and Docker Desktop, it uses the
-built-in model and loads the images into the nodes, so you need no registry.
-
-Setup shows its plan and asks before it writes. It generates passwords, pins the operators' manifests and the images,
-and records your choices in `policies/<stack>.json`. It creates no Kubernetes objects, and never replaces a secret or a
-value that you chose, except that --app-image, --model-image and --rebuild replace the stack's own images, and --set
-replaces CPU and memory requests and limits. Until prod is deployed, setup may replace the initial storageClass and
-rabbitmqNodeDomain of Pulumi.prod.yaml.
-
-A new stack gets the newest tested RabbitMQ series, unless you chose an image or the cluster may have data of an
-earlier broker. The API gets a load balancer only if you pass --set apiServiceType=LoadBalancer or a certificate's ARN.
-A public one needs an issuer and a certificate. A production stack needs a cluster that enforces NetworkPolicies.
-
-It uses the registry login of Docker or Podman. Only a registry at localhost, NAME.localhost or a loopback address may
-use plain HTTP. A stack that requires digests, such as prod, needs a registry even on a local cluster.
+Setup inspects the cluster of the current kube context, and ties the stack to it. It asks for what it cannot detect, and
+shows its plan before it writes. It generates passwords, builds and pins images, and updates `policies/<stack>.json`. It
+creates no Kubernetes objects.
 """
 
 from argparse import ArgumentParser, Namespace
@@ -28,10 +14,10 @@ from eco2._cli.setup.options import (
     ALERTS,
     ARCHITECTURES,
     BACKUP_VARIABLES,
-    LATER,
     MODEL_KEY_VARIABLE,
     MODELS,
     NONE,
+    YES_OR_NO,
     SetupOptions,
 )
 
@@ -46,15 +32,27 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("--force", action="store_true", help="write the settings even if a check fails")
     add("--secrets-provider", metavar="PROVIDER", help="a new stack's secrets provider, as in `pulumi stack init`")
     add("--storage-class", metavar="NAME", help="the volumes' StorageClass (default: gp3, else the cluster's default)")
-    add(
-        "--set",
-        action="append",
-        metavar="KEY=VALUE",
-        help="set any other stack setting that is not a secret; can be repeated",
+    help_text = (
+        "whether the StorageClass encrypts its volumes; a new production stack needs this answer if setup cannot tell. "
+        "With no, the policy require-encrypted-volumes only warns"
     )
+    add("--encrypted-storage", choices=YES_OR_NO, help=help_text)
+    help_text = (
+        "set any other setting that is not a secret, such as kubernetes:context; can be repeated. Setup never replaces "
+        "a value that you chose, except for the stack's own images, and CPU and memory sizes"
+    )
+    add("--set", action="append", metavar="KEY=VALUE", help=help_text)
 
-    add = parser.add_argument_group("images").add_argument
-    add("--registry", metavar="HOST/PATH", help="push the images that setup builds here; optional on a local cluster")
+    help_text = (
+        "On kind, k3d, minikube and Docker Desktop, setup loads the images into the nodes. A stack that requires "
+        "digests, such as prod, always needs a registry."
+    )
+    add = parser.add_argument_group("images", help_text).add_argument
+    help_text = (
+        "push the images that setup builds here, with the login of Docker or Podman. Only localhost, NAME.localhost "
+        "and loopback addresses may use plain HTTP"
+    )
+    add("--registry", metavar="HOST/PATH", help=help_text)
     add("--rebuild", action="store_true", help="rebuild the stack's own images if their files have changed")
     help_text = "the architecture of nodes that do not exist yet: amd64, arm64 or amd64,arm64"
     add("--architecture", choices=ARCHITECTURES, metavar="NAMES", help=help_text)
@@ -68,7 +66,10 @@ def add_arguments(parser: ArgumentParser) -> None:
     )
 
     add = parser.add_argument_group("model").add_argument
-    add("--model", choices=MODELS, help="builtin runs in the cluster; external is an OpenAI-compatible endpoint")
+    help_text = (
+        "builtin runs in the cluster, and is the default on a local one; external is an OpenAI-compatible endpoint"
+    )
+    add("--model", choices=MODELS, help=help_text)
     add("--model-url", metavar="URL", help="the endpoint's address (default: OpenAI's)")
     add(
         "--model-key-file",
@@ -81,11 +82,14 @@ def add_arguments(parser: ArgumentParser) -> None:
     )
     add = parser.add_argument_group("production", help_text).add_argument
     help_text = "your identity provider's issuer URL (the tokens' `iss` claim); without one, the API stays private"
-    add("--issuer", metavar=f"URL|{LATER}|{NONE}", help=help_text)
+    add("--issuer", metavar=f"URL|{NONE}", help=help_text)
     add("--audience", metavar="NAME", help="the tokens' audience (`aud` claim)")
     add("--jwks-uri", metavar="URL", help="the URL of the issuer's public keys (default: discovered from the issuer)")
     add("--jwks-file", metavar="FILE", help="a file with the issuer's keys, if the gateway cannot reach the issuer")
-    help_text = "the API's TLS certificate: an ARN in AWS Certificate Manager, or a Secret in the namespace scan"
+    help_text = (
+        "the API's TLS certificate: a Secret in the namespace scan, or an ARN in AWS Certificate Manager, which also "
+        "adds a load balancer"
+    )
     add("--certificate", metavar=f"ARN|SECRET|{NONE}", help=help_text)
     add("--api-url", metavar=f"URL|{NONE}", help="the API's public address, with the certificate's hostname")
     keys = " and ".join(BACKUP_VARIABLES)

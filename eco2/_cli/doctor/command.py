@@ -7,6 +7,7 @@ from eco2._base.console import say
 from eco2._cli.doctor import apps, deployed, snapshot, trial
 from eco2._cli.doctor.backups import check_backups
 from eco2._cli.doctor.finalizers import check_finalizers
+from eco2._cli.doctor.isolation import check_isolation
 from eco2._cli.doctor.operators import check_operators
 from eco2._cli.doctor.remedies import update_command
 from eco2._cli.findings import Finding, Severity, failed_finding, warning_finding
@@ -14,6 +15,8 @@ from eco2._cli.images.replaced import find_images_released_elsewhere
 from eco2._cli.launcher_warnings import check_launchers
 from eco2._cli.preflight.checks import check_all
 from eco2._cli.preflight.images import merge_warnings
+from eco2._cli.preflight.network import ENFORCEMENT
+from eco2._cli.preflight.settings import is_production
 from eco2._cli.preflight.tools import CONTEXT
 from eco2._cli.stack import Stack, load_stack
 from eco2._cli.target import announce_stack
@@ -55,6 +58,10 @@ def _connect_and_examine(stack: Stack, order: trial.ScanRequest | None) -> Itera
 
 def examine_stack(stack: Stack, cluster: ClusterClient, order: trial.ScanRequest | None) -> Iterator[Finding]:
     shared = check_all(stack, cluster)
+    tests_isolation = is_production(stack) and stack.is_deployed
+    if tests_isolation:
+        # The test replaces the warning about an unknown network plugin.
+        shared = [finding for finding in shared if (finding.subject, finding.state) != (ENFORCEMENT, Severity.WARNING)]
     yield from merge_warnings(stack, shared)
     if deployed.has_failed([finding for finding in shared if finding.subject == CONTEXT]):
         return
@@ -70,6 +77,8 @@ def examine_stack(stack: Stack, cluster: ClusterClient, order: trial.ScanRequest
     balancers = list(deployed.load_balancers(objects))
     yield from (*check_operators(cluster, objects), *obstacles, *check_finalizers(objects), *balancers)
     yield from check_backups(objects)
+    if tests_isolation:
+        yield check_isolation(cluster, objects.objects_of_kind("Pod"))
     yield from apps.check_apps(stack, cluster, objects)
     yield from check_launchers(stack.clusters, stack.state)
     if deployed.has_failed(obstacles):

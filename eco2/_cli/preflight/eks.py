@@ -51,6 +51,11 @@ def check_eks(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
         )
         yield failed_finding("aws", text, None if stack.resources else other)
         return
+    if not all(identity.values()):
+        text = (
+            f"Eco² cannot tell from the kubeconfig whether the context is {stack.get(_NAME)} in {stack.get(_REGION)}."
+        )
+        yield warning_finding("aws", f"{text} Check eco2:{_NAME} and {_REGION}.")
     yield _check_network_settings(stack, cluster)
     if not stack.is_deployed:
         yield from _check_addons(stack, cluster)

@@ -17,6 +17,7 @@ from infra.library.kubernetes.flows import SERVICE_HOST
 from infra.library.settings.addresses import cidrs, port_numbers
 
 AWS_CONTROLLER_NAME = "aws-load-balancer-controller"
+ENFORCEMENT = "network policies"
 _POLICY_AGENTS = (
     "anetd",
     "antrea-agent",
@@ -28,6 +29,7 @@ _POLICY_AGENTS = (
     "kube-router",
 )
 """The DaemonSets that enforce NetworkPolicies."""
+_VPC_CNI, _FLANNEL = "aws-node", "kube-flannel-ds"
 _AKS_LABEL = "kubernetes.azure.com/cluster"
 _PORT_KEY_BY_URL_KEY = {"modelBaseUrl": "modelPodPort", "otlpEndpoint": "otlpPodPort", "authJwksUri": "authJwksPodPort"}
 
@@ -74,13 +76,35 @@ def target_ports(service: Object, port: int, pods: list[Object]) -> set[int]:
 
 def check_enforcement(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     """Every cluster accepts NetworkPolicies, also one that does not enforce them."""
-    if not (advice := _enforcement_advice(cluster)):
-        return
-    text = "The cluster does not enforce NetworkPolicies"
-    if stack.is_eco2:
-        text += ", so any pod could read and erase users' data without a token"
-    report = failed_finding if is_production(stack) else warning_finding
-    yield report("network policies", f"{text}. {advice}")
+    if advice := _enforcement_advice(cluster):
+        text = "The cluster does not enforce NetworkPolicies"
+        if stack.is_eco2:
+            text += ", so any pod could read and erase users' data without a token"
+        report = failed_finding if is_production(stack) else warning_finding
+        yield report(ENFORCEMENT, f"{text}. {advice}")
+    elif stack.is_on("production") and not (is_auto_mode(cluster) or _has_policy_agent(cluster)):
+        text = "Eco² cannot tell whether the cluster's network plugin enforces NetworkPolicies."
+        if stack.is_eco2:
+            text += " Without them, any pod could act as any user. Once the stack is deployed, doctor tests them."
+            yield warning_finding(ENFORCEMENT, text, command=f"eco2 doctor --stack {stack.name}")
+        else:
+            yield warning_finding(ENFORCEMENT, f"{text} Check the plugin's documentation.")
+
+
+def _list_containers(cluster: ClusterClient, daemon_set: str) -> list[Object]:
+    found = find_daemon_set(cluster, daemon_set)
+    return list(found["spec"]["template"]["spec"]["containers"]) if found else []
+
+
+def _has_policy_agent(cluster: ClusterClient) -> bool:
+    """The agent can also be a container of vpc-cni or of Flannel's chart."""
+    arguments = (word for container in _list_containers(cluster, _VPC_CNI) for word in container.get("args", ()))
+    images = (container.get("image", "") for container in _list_containers(cluster, _FLANNEL))
+    return (
+        any(find_daemon_set(cluster, name) for name in _POLICY_AGENTS)
+        or "--enable-network-policy=true" in arguments
+        or any("kube-network-policies" in image for image in images)
+    )
 
 
 def _enforcement_advice(cluster: ClusterClient) -> str:
@@ -89,7 +113,7 @@ def _enforcement_advice(cluster: ClusterClient) -> str:
         config = (cluster.get("configmaps", "amazon-vpc-cni", SYSTEM) or {}).get("data") or {}
         if config.get("enable-network-policy-controller") != "true":
             return f'Set enable-network-policy-controller: "true" in the ConfigMap {SYSTEM}/amazon-vpc-cni.'
-    if any(find_daemon_set(cluster, name) for name in _POLICY_AGENTS):
+    if _has_policy_agent(cluster):
         return ""
     if is_gke(cluster):
         return (
@@ -100,14 +124,10 @@ def _enforcement_advice(cluster: ClusterClient) -> str:
         return (
             "Run `az aks update --resource-group GROUP --name NAME --network-policy calico`, which reimages the nodes."
         )
-    if plugin := find_daemon_set(cluster, "aws-node"):
-        containers = plugin["spec"]["template"]["spec"]["containers"]
-        is_on = any("--enable-network-policy=true" in container.get("args", ()) for container in containers)
-        return "" if is_on else 'Add "enableNetworkPolicy": "true" to the configuration values of the add-on vpc-cni.'
-    if flannel := find_daemon_set(cluster, "kube-flannel-ds"):
-        # Flannel's chart can add a container that enforces them.
-        is_alone = len(flannel["spec"]["template"]["spec"]["containers"]) == 1
-        return "Flannel ignores them. Install kube-network-policies or Calico beside it." if is_alone else ""
+    if find_daemon_set(cluster, _VPC_CNI):
+        return 'Add "enableNetworkPolicy": "true" to the configuration values of the add-on vpc-cni.'
+    if len(_list_containers(cluster, _FLANNEL)) == 1:
+        return "Flannel ignores them. Install kube-network-policies or Calico beside it."
     return ""
 
 
@@ -191,7 +211,13 @@ def check_called_services(stack: Stack, cluster: ClusterClient) -> Iterator[Find
             yield warning_finding(key, f"The cluster has no Service {namespace}/{name}.")
             continue
         targets = target_ports(service, port, find_service_pods(service, cluster))
-        if targets and (stack.get_int(port_key) or port) not in targets:
+        if not targets:
+            text = (
+                f"Eco² cannot tell whether the NetworkPolicies allow the connection, because no pod port was found for "
+                f"port {port} of {namespace}/{name}. Check the URL's port and eco2:{port_key}."
+            )
+            yield warning_finding(key, text)
+        elif (stack.get_int(port_key) or port) not in targets:
             text = f"The NetworkPolicies would not allow port {min(targets)} of the pods of {namespace}/{name}."
             yield failed_finding(key, text, {port_key: str(min(targets))})
         else:

@@ -18,6 +18,7 @@ from infra.library.kubernetes.placement import DOMAIN
 
 _DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class"
 _EBS = "ebs.csi.aws.com"
+EBS_PROVISIONERS = (_EBS, "kubernetes.io/aws-ebs")
 _ARCHITECTURE = "kubernetes.io/arch"
 
 
@@ -33,8 +34,18 @@ def has_ebs_driver(cluster: ClusterClient) -> bool:
     return has_driver(cluster, _EBS)
 
 
+def _read_storage_classes(cluster: ClusterClient) -> dict[str, Object]:
+    return {name_of(storage_class): storage_class for storage_class in cluster.items("storageclasses")}
+
+
+def find_storage_class(stack: Stack, cluster: ClusterClient) -> Object | None:
+    """Returns the class of the stack's volumes, if the cluster has it."""
+    classes = _read_storage_classes(cluster)
+    return classes.get(stack.get("storageClass") or _default_storage_class(classes))
+
+
 def check_storage(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
-    classes = {name_of(storage_class): storage_class for storage_class in cluster.items("storageclasses")}
+    classes = _read_storage_classes(cluster)
     wanted = stack.get("storageClass")
     default = _default_storage_class(classes)
     if creates_storage_class(stack):
@@ -46,7 +57,7 @@ def check_storage(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
             yield failed_finding("storage", text, None if stack.is_deployed else {"storageClass": f"eco2-{wanted}"})
         else:
             yield ok_finding("storage", f"The stack creates the StorageClass {wanted}.")
-    elif (used := classes.get(wanted or default)) and not _storage_class_problem(used, cluster):
+    elif (used := find_storage_class(stack, cluster)) and not _storage_class_problem(used, cluster):
         yield ok_finding("storage", f"Volumes use the StorageClass {name_of(used)}.")
     elif used:
         yield failed_finding("storage", _storage_class_problem(used, cluster))
@@ -64,7 +75,7 @@ def _storage_class_problem(storage_class: Object, cluster: ClusterClient) -> str
     provisioner = storage_class["provisioner"]
     if provisioner == AUTO_MODE_DRIVER and not is_auto_mode(cluster):
         return f"The class {name} needs nodes of EKS Auto Mode, and the cluster has none. Choose another class."
-    if provisioner not in (_EBS, "kubernetes.io/aws-ebs"):
+    if provisioner not in EBS_PROVISIONERS:
         return ""
     if is_auto_mode(cluster):
         return (

@@ -11,10 +11,10 @@ from eco2._cli import program
 from eco2._cli.findings import Finding, failed_finding, ok_finding, warning_finding
 from eco2._cli.manifests import required_manifest_keys
 from eco2._cli.stack import Stack
-from eco2._engine.kubectl import ClusterClient, Object, is_true, labels_of, name_of, namespace_of
+from eco2._engine.kubectl import ClusterClient, Object, is_true, labels_of, name_of, namespace_of, namespaced_name
 from eco2._project.declarations import DATABASE, DEFINITIONS
 from eco2._project.stack_file import CLUSTER, POSTGRES, PROMETHEUS, TOPOLOGY
-from eco2._routing.versions import format_version, parse_version
+from eco2._routing.versions import Version, format_version, parse_version
 from infra.library.engine.resource_types import RABBITMQ_CLUSTER, RABBITMQ_PREFIX
 from infra.library.kubernetes.labels import PART_OF
 from infra.library.kubernetes.ownership import OWNER, get_annotation
@@ -97,6 +97,11 @@ def _missing_operator_finding(subject: str, definition: str) -> Finding:
         f"its objects and their data, so do that only if `kubectl get {definition} --all-namespaces` lists none."
     )
     return failed_finding(subject, text)
+
+
+def _unknown_version_finding(subject: str, operator: Object, oldest: Version) -> Finding:
+    text = f"Eco² cannot tell the version of {namespaced_name(operator)}. It must be {format_version(oldest)} or later."
+    return warning_finding(subject, text)
 
 
 def _check_operator_namespace(
@@ -237,6 +242,8 @@ def check_postgres(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     operator = find_deployment(cluster, "cloudnative-pg")
     is_of_others = POSTGRES not in required_manifest_keys(stack) or is_foreign_crd(stack, cluster, _DATABASES)
     version = find_cloudnative_pg_version(operator) if operator and is_of_others else ""
+    if operator and is_of_others and not version:
+        yield _unknown_version_finding(subject, operator, _OLDEST_CLOUDNATIVE_PG)
     if () < parse_version(version) < _OLDEST_CLOUDNATIVE_PG:
         oldest = format_version(_OLDEST_CLOUDNATIVE_PG)
         text = (
@@ -282,6 +289,8 @@ def check_add_ons(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
     if "keda" in scaling:
         keda = find_deployment(cluster, "keda-operator")
         version = labels_of(keda).get("app.kubernetes.io/version", "") if keda else ""
+        if keda and not parse_version(version):
+            yield _unknown_version_finding("keda", keda, _OLDEST_KEDA)
         if () < parse_version(version) < _OLDEST_KEDA:
             yield failed_finding(
                 "keda", f"The cluster runs KEDA {version}. Install {format_version(_OLDEST_KEDA)} or later."

@@ -67,6 +67,11 @@ def check_api(stack: Stack) -> Iterator[Finding]:
         return
     settings = program.load_settings(stack)
     if settings.own_gateway is None:
+        text = (
+            f"Eco² cannot tell whether the gateway in {stack.get('gatewayNamespace')} checks tokens and serves HTTPS. "
+            "scan-api trusts the X-User-ID header from every pod in that namespace."
+        )
+        yield warning_finding("api", text)
         return
     yield from check_access(stack)
     if not settings.has_tls:
@@ -92,6 +97,9 @@ def check_production(stack: Stack) -> Iterator[Finding]:
         yield ok_finding("alerts", "Alerts have a receiver. No test alert is sent.")
     elif settings.monitoring.operator:
         yield warning_finding("alerts", "Alerts have no receiver.", command=f"{setup} --alerts slack")
+    else:
+        text = "Eco² cannot tell whether the cluster's Prometheus sends alerts to anybody. Check its Alertmanager."
+        yield warning_finding("alerts", text)
 
 
 def can_use_aws_backups(stack: Stack) -> bool:
@@ -117,6 +125,8 @@ def _check_backups(stack: Stack, *, has_own_postgres: bool) -> Iterator[Finding]
     elif has_own_postgres:
         command = f"eco2 setup --stack {stack.name} --backup-url s3://BUCKET/PATH"
         yield warning_finding("backups", text, command=command if stack.is_on("highAvailability") else "")
+    elif stack.has_setting("postgresHost"):
+        yield warning_finding("backups", "Eco² cannot tell whether the PostgreSQL at eco2:postgresHost has backups.")
 
 
 def check_availability(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:

@@ -54,9 +54,12 @@ def check_pulumi() -> Finding:
         version = call_program("pulumi", "version", environment={"PULUMI_SKIP_UPDATE_CHECK": "true"}).strip()
     except ProgramError as error:
         return failed_finding("pulumi", str(error))
-    if () < parse_version(version) < OLDEST_PULUMI:
+    if not parse_version(version):
+        text = f"Eco² cannot tell Pulumi's version from {version!r}. Use {format_version(RECOMMENDED_PULUMI)} or later."
+        return warning_finding("pulumi", text)
+    if parse_version(version) < OLDEST_PULUMI:
         return failed_finding("pulumi", f"Pulumi is {version}. Install {format_version(RECOMMENDED_PULUMI)} or later.")
-    if () < parse_version(version) < RECOMMENDED_PULUMI:
+    if parse_version(version) < RECOMMENDED_PULUMI:
         return warning_finding("pulumi", f"Pulumi is {version}. {describe_old_pulumi()}")
     return ok_finding("pulumi", f"Pulumi is {version}.")
 

@@ -20,6 +20,7 @@ from eco2._cli.preflight.tools import check_context
 from eco2._cli.setup.access import describe_private_api, plan_access
 from eco2._cli.setup.broker import plan_broker_image
 from eco2._cli.setup.context import plan_context
+from eco2._cli.setup.encryption import plan_encryption
 from eco2._cli.setup.options import ARCHITECTURES, SetupOptions
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.setup.policy_file import PolicyFile
@@ -62,6 +63,7 @@ def run_setup(stack: Stack, options: SetupOptions, prompter: Prompter) -> int:
     context_findings = plan_context(plan, cluster)
     apply_fixes(plan, cluster, checks.CLUSTER_CHECKS)
     Questions(plan, options, prompter, is_local=detect_local_cluster(cluster) is not None).ask_questions()
+    plan_encryption(plan, policies, cluster, options.encrypted_storage, prompter)
     builds = _plan_builds(plan, cluster, options, prompter)
     prompter.require_all_answers()
     plan_access(plan, cluster)

@@ -4,8 +4,8 @@ import argparse
 from dataclasses import dataclass, field, fields
 
 NONE = "none"
-LATER = "later"
-"""The default answer about the issuer. It means the same as ``NONE``."""
+YES = "yes"
+YES_OR_NO = (YES, "no")
 MODELS = ("builtin", "external")
 ALERTS = ("slack", "webhook", NONE)
 ARCHITECTURES = ("amd64", "arm64", "amd64,arm64")
@@ -25,6 +25,7 @@ class SetupOptions:
     force: bool = False
     secrets_provider: str = ""
     storage_class: str = ""
+    encrypted_storage: str = ""
     set: list[str] = field(default_factory=list)
     registry: str = ""
     rebuild: bool = False

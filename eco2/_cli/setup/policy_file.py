@@ -8,7 +8,7 @@ from statistics import mean
 from typing import Any
 
 from eco2._cli.images.registry import Reference
-from eco2._cli.preflight.nodes import creates_storage_class, find_application_nodes, may_add_nodes
+from eco2._cli.preflight.nodes import find_application_nodes, may_add_nodes
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
 from eco2._engine.kubectl import ClusterClient, ClusterError
@@ -17,8 +17,9 @@ from infra.library.kubernetes.resources import amount
 
 _LEVEL = "enforcementLevel"
 _API = "scan/scan-api"
-
-_STORAGE_KEYS = {"storageClass", "awsClusterName", "awsEbsCsi"}
+_ENCRYPTION = "require-encrypted-volumes"
+_TEMPLATE_TRUST = {"trusted": ["gp3"], "trust_default": True}
+"""The rule's settings in the library's templates. They let a project pass its previews before it has a cluster."""
 
 
 class PolicyFile:
@@ -37,9 +38,6 @@ class PolicyFile:
         changed = {key.removeprefix("eco2:") for key in plan.values}
         for image in (*_user_supplied_images(plan), *built):
             self._add_setting_value("limit-image-registries", "own", Reference.parse(image).name)
-        has_other_class = "eco2:storageClass" in plan.asked_for or changed & _STORAGE_KEYS
-        if has_other_class and stack.has_setting("storageClass") and not creates_storage_class(stack):
-            self._add_setting_value("require-encrypted-volumes", "trusted", stack.get("storageClass"))
         if "rabbitmqNodeDomain" in changed:
             self._update_node_domain(stack, cluster)
         if "gatewayTlsSecret" in changed and stack.has_setting("gatewayTlsSecret"):
@@ -54,6 +52,33 @@ class PolicyFile:
             self._remove_token_exemption()
         elif "apiAllowAnonymous" in named and stack.is_on("apiAllowAnonymous"):
             self._add_setting_value("require-tokens", "services", _API)
+
+    def remove_template_trust(self) -> None:
+        if self._rules.get(_ENCRYPTION) == _TEMPLATE_TRUST:
+            del self._rules[_ENCRYPTION]
+
+    def accepts_storage_class(self, name: str) -> bool:
+        """Returns whether the policy lets volumes use this class. An empty name means the cluster's default class."""
+        chosen = self._rules.get(_ENCRYPTION, {})
+        rule = chosen if isinstance(chosen, dict) else {_LEVEL: chosen}
+        is_enforced = self._file.is_file() and rule.get(_LEVEL, self._rules.get("all")) not in ("advisory", "disabled")
+        return not is_enforced or bool(name in rule.get("trusted", ()) if name else rule.get("trust_default"))
+
+    def record_encryption(self, name: str, *, is_encrypted: bool) -> None:
+        """Trusts the class, or else makes the rule report its volumes without refusing them."""
+        if not self._file.is_file():
+            return
+        rule = self._rule_settings(_ENCRYPTION)
+        if not name:
+            rule["trust_default"] = is_encrypted
+        elif is_encrypted:
+            self._add_setting_value(_ENCRYPTION, "trusted", name)
+        elif name in rule.get("trusted", ()):
+            rule["trusted"].remove(name)
+        if not is_encrypted:
+            rule[_LEVEL] = "advisory"
+        elif rule.get(_LEVEL) == "advisory":
+            del rule[_LEVEL]
 
     def _remove_token_exemption(self) -> None:
         rule = self._rules.get("require-tokens")

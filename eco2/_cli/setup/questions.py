@@ -16,7 +16,7 @@ from eco2._cli.images.registry import Reference
 from eco2._cli.preflight.access import CLUSTER_IP, SERVICE_TYPE, is_private
 from eco2._cli.preflight.settings import can_use_aws_backups, is_production
 from eco2._cli.setup import options as flags
-from eco2._cli.setup.options import LATER, NONE, SetupOptions
+from eco2._cli.setup.options import NONE, SetupOptions
 from eco2._cli.setup.plan import SetupPlan
 from eco2._cli.stack import Stack
 from eco2._project.stack_file import (
@@ -173,8 +173,9 @@ class Questions:
     def _ask_issuer(self) -> None:
         plan = self._plan
         options = self._options
-        if answer := options.issuer or self._prompt_for_issuer():
-            plan.choose_setting("authIssuer", "" if answer in (LATER, NONE) else answer, "--issuer")
+        question = "What is the issuer URL (`iss` claim) of your identity provider?"
+        is_due = self._is_due("authIssuer", "gatewayNamespace")
+        self._ask_setting("authIssuer", options.issuer, "--issuer", question, is_due=is_due)
         if options.audience:
             plan.choose_setting("authAudience", options.audience, "--audience")
         if options.jwks_uri:
@@ -193,13 +194,6 @@ class Questions:
             question = f"The keys of {issuer} could not be discovered. What is its JWKS URL?"
             if address := discover_jwks_url(issuer) or self._prompter.ask_text(question, "--jwks-uri or --jwks-file"):
                 plan.choose_setting("authJwksUri", address, "--jwks-uri")
-
-    def _prompt_for_issuer(self) -> str:
-        """Returns "" if the question is not due."""
-        if not self._is_due("authIssuer", "gatewayNamespace"):
-            return ""
-        question = "What is the issuer URL (`iss` claim) of your identity provider?"
-        return self._prompter.ask_text(question, f"--issuer …|{LATER}", default=LATER)
 
     def _prompt_for_certificate(self) -> str:
         """A new stack can use only an ARN, which needs a load balancer. A Secret needs the stack's namespace."""

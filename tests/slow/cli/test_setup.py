@@ -32,7 +32,6 @@ def test_dev_setup_is_complete_and_idempotent(user: User, pulumi: Any, capsys: p
     assert [len(password) for password in passwords] == [48, 48]
     assert not any(password in output + str(pulumi.commands) for password in passwords)
     assert user.policies()["limit-image-registries"] == {"own": ["registry.example/me/eco2-app"]}
-    assert user.policies()["require-encrypted-volumes"] == {"trusted": ["gp3", "standard"]}
     assert user.policies()["require-data-nodes"] == {"domain": ""}
     assert user.policies()["limit-requests-to-nodes"]["cpu"] == {"other": "4000m"}
 
@@ -74,7 +73,7 @@ def test_setup_writes_only_settings_that_the_library_reads(
     user.folder = clusters.project(tmp_path / example, example)
     user.cluster = create_cluster().with_prometheus("watch", "watch")
     (user.folder / "operator.yaml").write_text(json.dumps(OPERATOR))
-    assert user.setup("--stack prod --yes --force --registry registry.example/me") == 0
+    assert user.setup("--stack prod --yes --force --registry registry.example/me --encrypted-storage yes") == 0
     assert {key for key in user.config("prod") if ":" not in key} <= LIBRARY_SETTINGS
 
 
@@ -83,7 +82,7 @@ def test_setup_of_a_templates_prod_needs_three_nodes_and_pins_cloudnative_pg(
 ) -> None:
     user.folder = clusters.project(tmp_path / "site", "django")
     (user.folder / "operator.yaml").write_text(json.dumps(OPERATOR))
-    command = "--stack prod --yes --registry registry.example/me"
+    command = "--stack prod --yes --registry registry.example/me --encrypted-storage yes"
     before = user.files()
     assert user.setup(command) == 1
     assert "The cluster has 1 of 3. Add nodes" in capsys.readouterr().out

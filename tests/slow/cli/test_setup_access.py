@@ -21,7 +21,7 @@ from tests.common.cli.setup import user as user
 pytestmark = pytest.mark.usefixtures("aws")
 
 NEW = f"{PROD} --backup-url none --alerts none"
-PRIVATE = f"{NEW} --issuer later"
+PRIVATE = f"{NEW} --issuer none"
 AGAIN = "--stack prod --yes"
 OPEN = f"{AGAIN} --set apiServiceType=LoadBalancer"
 ISSUER = "--issuer https://id.example --audience eco2"
@@ -89,7 +89,7 @@ def test_certificate_that_is_typed_on_eks_opens_the_api(user: User) -> None:
     assert user.policies("prod")["forbid-public-services"] == {"services": ["scan/scan-api"]}
 
 
-@pytest.mark.parametrize("words", ["--issuer none", f"--issuer later --set clientCidrs={OFFICE}"])
+@pytest.mark.parametrize("words", ["--issuer none", f"--issuer none --set clientCidrs={OFFICE}"])
 def test_new_prod_stays_private_unless_a_load_balancer_is_requested(user: User, words: str) -> None:
     user.cluster = clusters.gke()
     assert user.setup(f"{NEW} {words}") == 0
@@ -190,7 +190,7 @@ def test_deployed_open_stack_does_not_change(user: User, pulumi: Any) -> None:
     user.setup(f"{PRIVATE} --certificate none --set apiServiceType=LoadBalancer {EXCEPTIONS}")
     deploy(user, pulumi, eks())
     before = user.files()
-    assert user.setup(AGAIN) == user.setup(f"{AGAIN} --issuer later") == 0
+    assert user.setup(AGAIN) == user.setup(f"{AGAIN} --issuer none") == 0
     with pytest.raises(CliError, match="pulumi config set --stack prod eco2:apiServiceType ClusterIP"):
         user.setup(f"{AGAIN} --set apiServiceType=ClusterIP")
     assert user.files() == before

@@ -29,7 +29,7 @@ def test_stacks_keep_their_kms_keys_and_share_the_repository_of_prod(user: User,
     providers = {name: create_stack_with_kms_key(user, pulumi, name) for name in ("dev", "prod")}
 
     user.cluster = clusters.eks()
-    assert user.setup("--stack prod --yes --model builtin --issuer later --alerts none") == 0
+    assert user.setup("--stack prod --yes --model builtin --issuer none --alerts none") == 0
     urn = "urn:pulumi:prod::shop::eco2:registry:Registry$aws:ecr/repository:Repository::app"
     pulumi.stacks["prod"] = [
         {"type": "aws:ecr/repository:Repository", "urn": urn, "outputs": {"repositoryUrl": REPOSITORY}}
@@ -47,5 +47,5 @@ def test_stacks_keep_their_kms_keys_and_share_the_repository_of_prod(user: User,
         assert provider.items() <= yaml.safe_load((user.folder / f"Pulumi.{name}.yaml").read_text()).items()
         assert user.config(name)["appImage"].startswith(f"{REPOSITORY}:")
         assert user.policies(name)["limit-image-registries"] == {"own": [REPOSITORY]}
-    assert user.config("dev")["storageClass"] in user.policies("dev")["require-encrypted-volumes"]["trusted"]
+    assert user.policies("dev")["require-encrypted-volumes"]["enforcementLevel"] == "advisory"
     assert "awsClusterName" not in user.config("dev"), "dev's role cannot create AWS resources"
