@@ -158,8 +158,8 @@ def test_connectivity_check_reports_missing_and_extra_flows(pods: list[Pod], she
 
 
 def test_doctor_fails_only_if_a_forbidden_connection_succeeds(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
-    for variable in ("PATH", "KUBECONFIG"):
-        monkeypatch.setenv(variable, shell.environment[variable])
+    for variable, value in shell.environment.items():
+        monkeypatch.setenv(variable, value)
 
     def wait_for_state(state: Severity) -> None:
         deadline = time.monotonic() + 60

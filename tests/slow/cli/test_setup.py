@@ -298,7 +298,7 @@ def test_setup_writes_nothing_for_prod_on_auto_mode(user: User, capsys: pytest.C
         "amazon-vpc-cni", clusters.SYSTEM, data={"enable-network-policy-controller": "true"}
     )
     user.cluster.with_objects(configmaps=[enforcing])
-    assert user.setup(f"{PROD} {OPT_OUT_FLAGS} --set awsClusterName=") == 0
+    assert user.setup(f"{PROD} {OPT_OUT_FLAGS} --set awsClusterName= --encrypted-storage yes") == 0
     assert (user.config("prod")["storageClass"], user.config("prod")["highAvailability"]) == ("auto", "true")
 
 

@@ -87,6 +87,8 @@ def test_prod_on_single_node_reports_missing_requirements(stack: Stacks) -> None
     assert "highAvailability" not in planned_settings(stack("prod"), clusters.kind())
     left = remaining_problems(stack("prod"), clusters.kind())
     assert {subject: finding.state for subject, finding in left.items()} == {
+        "encryption": Severity.WARNING,
+        "network policies": Severity.WARNING,
         "memory": Severity.WARNING,
         "data nodes": Severity.FAILED,
         "high availability": Severity.WARNING,
