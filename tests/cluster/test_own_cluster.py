@@ -135,20 +135,20 @@ def test_setup_and_doctor_need_neither_root_nor_go(user: NewUser, shared_dir: Pa
 
 
 @pytest.mark.usefixtures("setup_output")
-def test_prod_setup_sets_user_limits_and_passes_preview(user: NewUser) -> None:
+def test_prod_setup_sets_a_daily_limit_and_passes_preview(user: NewUser) -> None:
     user.run_shell("eco2 init production")
     secrets = (
         "ECO2_BACKUP_ACCESS_KEY_ID=id ECO2_BACKUP_SECRET_ACCESS_KEY=key ECO2_ALERT_URL=https://alerts.example/hook"
     )
     answers = (
         "--issuer https://issuer.example --audience eco2 --jwks-uri https://issuer.example/jwks.json "
+        "--encrypted-storage yes "
         "--certificate none --backup-url s3://backups/eco2 --backup-endpoint http://s3.s3.svc:8333 --alerts webhook"
     )
     flags = f"--app-image {user.settings('dev')['appImage']} {user.image_flags('postgresImage')}"
     user.run_shell(f"export {secrets} && {SETUP} --stack prod {answers} {flags}", "production")
 
     settings = user.settings("prod", "production")
-    assert int(settings["userOpenScans"]) > 0
     assert int(settings["userScansPerDay"]) > 0
     plan = user.run_shell(
         "pulumi preview --policy-pack policies --policy-pack-config policies/prod.json", "production"

@@ -16,7 +16,7 @@ from infra.library.settings.cluster import LIBRARY_SETTINGS
 from infra.library.settings.keys import declarations
 from infra.library.settings.unread_settings import list_unread_settings
 
-_USER_LIMITS = {"userOpenScans": "5", "userScansPerDay": "200"}
+_DAILY_LIMIT = {"userScansPerDay": "200"}
 
 
 def is_production(stack: Stack) -> bool:
@@ -67,6 +67,11 @@ def check_api(stack: Stack) -> Iterator[Finding]:
         return
     settings = program.load_settings(stack)
     if settings.own_gateway is None:
+        text = (
+            f"Eco² cannot tell whether the gateway in {stack.get('gatewayNamespace')} checks tokens and serves HTTPS. "
+            "scan-api trusts the X-User-ID header from every pod in that namespace."
+        )
+        yield warning_finding("api", text)
         return
     yield from check_access(stack)
     if not settings.has_tls:
@@ -81,16 +86,20 @@ def check_production(stack: Stack) -> Iterator[Finding]:
         return
     settings = program.load_settings(stack)
     setup = f"eco2 setup --stack {stack.name}"
-    if unset := {key: value for key, value in _USER_LIMITS.items() if not stack.is_chosen(key)}:
-        yield warning_finding("user limits", "Users have no limit on the number of scans.", unset)
+    if stack.is_chosen("userScansPerDay"):
+        open_scans = settings.api.user_open_scans or "unlimited"
+        daily_scans = settings.api.user_scans_per_day or "unlimited"
+        yield ok_finding("user limits", f"userOpenScans is {open_scans} and userScansPerDay is {daily_scans}.")
     else:
-        limits = " and ".join(f"{key} is {stack.get_int(key) or 'unlimited'}" for key in _USER_LIMITS)
-        yield ok_finding("user limits", f"{limits}.")
+        yield warning_finding("user limits", "Users have no daily limit of scans.", _DAILY_LIMIT)
     yield from _check_backups(stack, has_own_postgres=settings.has_own_postgres)
     if settings.alerting.receivers is not None:
         yield ok_finding("alerts", "Alerts have a receiver. No test alert is sent.")
     elif settings.monitoring.operator:
         yield warning_finding("alerts", "Alerts have no receiver.", command=f"{setup} --alerts slack")
+    else:
+        text = "Eco² cannot tell whether the cluster's Prometheus sends alerts to anybody. Check its Alertmanager."
+        yield warning_finding("alerts", text)
 
 
 def can_use_aws_backups(stack: Stack) -> bool:
@@ -116,6 +125,8 @@ def _check_backups(stack: Stack, *, has_own_postgres: bool) -> Iterator[Finding]
     elif has_own_postgres:
         command = f"eco2 setup --stack {stack.name} --backup-url s3://BUCKET/PATH"
         yield warning_finding("backups", text, command=command if stack.is_on("highAvailability") else "")
+    elif stack.has_setting("postgresHost"):
+        yield warning_finding("backups", "Eco² cannot tell whether the PostgreSQL at eco2:postgresHost has backups.")
 
 
 def check_availability(stack: Stack, cluster: ClusterClient) -> Iterator[Finding]:
