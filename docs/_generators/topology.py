@@ -1,4 +1,4 @@
-"""Draws the scan queues of app/topology.py, and writes the diagram into the pages that show it."""
+"""Draws the scan queues of app/topology.py, and writes the diagram into the page on the architecture."""
 
 import re
 from dataclasses import replace
@@ -8,8 +8,7 @@ from app import topology
 from infra.library.rabbitmq.model import draw_topology
 from infra.services.broker import convert_topology
 
-_ROOT = Path(__file__).parents[2]
-PAGES = (_ROOT / "README.md", _ROOT / "docs" / "explanation" / "architecture.md")
+PAGE = Path(__file__).parents[1] / "explanation" / "architecture.md"
 _MARK = "<!-- Generated from app/topology.py by `make reference`. -->"
 
 
@@ -37,11 +36,10 @@ def draw_scan_queues() -> str:
     return draw_topology(shown, {step: [retry] for step in steps})
 
 
-def render_page(page: Path) -> str:
-    before, after = re.split(rf"(?s){re.escape(_MARK)}\n+```mermaid\n.*?```", page.read_text(encoding="utf-8"))
+def render_page() -> str:
+    before, after = re.split(rf"(?s){re.escape(_MARK)}\n+```mermaid\n.*?```", PAGE.read_text(encoding="utf-8"))
     return f"{before}{_MARK}\n\n```mermaid\n{draw_scan_queues()}```{after}"
 
 
 if __name__ == "__main__":
-    for path in PAGES:
-        path.write_text(render_page(path), encoding="utf-8")
+    PAGE.write_text(render_page(), encoding="utf-8")

@@ -149,6 +149,12 @@ def readme_session(first_command: str) -> dict[str, str]:
     return dict(zip(parts[::2], parts[1::2], strict=True))
 
 
+def assert_readme_shows(command: str, output: str) -> None:
+    """Asserts that the command's output contains each excerpt that the README prints for it."""
+    for excerpt in readme_session(command)[command].split("…"):
+        assert " ".join(excerpt.split()) in " ".join(output.split())
+
+
 def local_model_settings() -> str:
     """Returns the lines that the guide to models tells users of Ollama to add to ``.env``."""
     blocks = _BLOCK.findall((ROOT / "docs" / "how-to" / "models.md").read_text())

@@ -8,6 +8,7 @@ import pytest
 
 from infra.library.engine.resource_types import RABBITMQ_CLUSTER
 from infra.library.rabbitmq.versions import NEWEST_IMAGE
+from tests.common.manual import assert_readme_shows
 from tests.common.releases import RELEASES
 from tests.common.stacks import ROOT
 from tests.preview.offline_stack import UP, OfflineStack, Result, offline_stack
@@ -104,4 +105,7 @@ def test_snippets_preview_in_a_new_project(page: str, tmp_path: Path) -> None:
     for snippet in snippets:
         # A snippet without imports continues from the README's broker.
         project.write(PROGRAM, snippet if "import " in snippet else readme.partition("shop = ")[0] + snippet)
-        assert "RabbitmqCluster mq create" in project.shell("eco2 preview --stack dev")
+        plan = project.shell("eco2 preview")
+        assert "RabbitmqCluster mq create" in plan
+        if snippet == readme:
+            assert_readme_shows("eco2 preview", plan)

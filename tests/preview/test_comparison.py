@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from eco2._cli.preview.report import Section
-from tests.common.manual import readme_session
+from tests.common.manual import assert_readme_shows
 from tests.common.package import UvTool, build_wheel
 from tests.common.releases import LAST_RELEASE
 from tests.preview.projects import PROD, PROGRAM, REPORTS_WORKER, create_checkout, create_repository
@@ -41,11 +41,6 @@ def checkout(clone: Repository) -> Iterator[Repository]:
 
 def preview_prod(checkout: Repository, *, fails: bool = False) -> str:
     return checkout.shell("make --old-file=.venv/deployable preview STACK=prod BASE=main", fails=fails)
-
-
-def assert_readme_shows(command: str, report: str) -> None:
-    for excerpt in readme_session(command)[command].split("…"):
-        assert " ".join(excerpt.split()) in " ".join(report.split())
 
 
 @pytest.mark.long
@@ -236,7 +231,6 @@ class TestProd:
         report = preview_prod(checkout)
         assert "update Deployment scan/scan-api\n    spec.replicas: 2 -> 3" in section(report, Section.OTHER)
         assert len(report.splitlines()) <= 24
-        assert_readme_shows("make preview STACK=prod BASE=main", report)
 
     @pytest.mark.long
     def test_changed_default_image_is_compared(self, checkout: Repository) -> None:

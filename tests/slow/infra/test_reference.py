@@ -22,8 +22,7 @@ def test_component_reference_is_up_to_date() -> None:
 
 
 def test_diagram_of_scan_queues_is_up_to_date() -> None:
-    for page in topology.PAGES:
-        assert page.read_text(encoding="utf-8") == topology.render_page(page), "Run `make reference`."
+    assert topology.PAGE.read_text(encoding="utf-8") == topology.render_page(), "Run `make reference`."
 
 
 def test_each_public_name_is_on_exactly_one_page() -> None:
