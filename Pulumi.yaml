@@ -10,6 +10,7 @@ runtime:
 
 # All settings and their defaults. infra/config/settings.py reads them, and each stack file holds its overrides.
 # A setting without a default is required: pulumi config set [--secret] <key> <value>
+# A setting whose name ends in Cidrs takes comma-separated CIDR ranges.
 # After you edit this section, run `make settings`. Each comment that follows a blank line becomes a heading there.
 config:
   # Provider options for every stack. Secrets are updated in place, because a replaced Secret is briefly missing.
@@ -27,7 +28,7 @@ config:
   # images
   appImage:
     type: string
-    description: Image that all of the application's services run, with a tag or digest. Build it from `app/Dockerfile`.
+    description: Image of the application's services, with a tag or digest.
   gatewayImage:
     type: string
     default: envoyproxy/envoy:distroless-v1.40.2@sha256:09ca6f2140a61ad8df11779a4a30d52b48433d444466328494f9188c9c35eded
@@ -36,8 +37,8 @@ config:
     type: string
     default: ""
     description: >-
-      RabbitMQ image. If empty, a new broker gets the newest release, and a deployed one keeps its series. Before you
-      change it on a running stack, check the supported upgrade paths in docs/how-to/upgrade.md.
+      RabbitMQ image. If empty, a new broker gets the newest release, and a deployed one keeps its series. See
+      docs/how-to/upgrade.md.
   redisImage:
     type: string
     default: redis:8.2.13
@@ -45,80 +46,72 @@ config:
   postgresImage:
     type: string
     default: postgres:17.12
-    description: >-
-      PostgreSQL image for the single server, version 17 or later. These versions have a sort order that does not depend
-      on the image's C library.
+    description: Image of the single PostgreSQL server, version 17 or later.
+    # From version 17 on, the sort order does not depend on the image's C library.
   postgresClusterImage:
     type: string
     default: ghcr.io/cloudnative-pg/postgresql:17.12-system-trixie
-    description: >-
-      PostgreSQL image used with `highAvailability`. It must be built for CloudNativePG and include Barman Cloud. A tag
-      that does not start with a version is treated as version 17.
+    description: PostgreSQL image for `highAvailability`. It must be built for CloudNativePG and include Barman Cloud.
+    # A tag that does not start with a version is treated as version 17.
   postgresOperatorImage:
     type: string
     default: ""
-    description: Image of the CloudNativePG operator. Leave empty to use the image in the operator's manifest.
+    description: Overrides the image in CloudNativePG's manifest.
   kafkaConnectImage:
     type: string
     default: quay.io/debezium/connect:3.7.1.Final
-    description: Kafka Connect image that includes Debezium. Used when `eventBus` is `kafka`.
+    description: Kafka Connect image that includes Debezium.
   modelImage:
     type: string
     default: ""
-    description: >-
-      Image of the built-in model, with a tag or digest. Build it from `app/builtin_model/Dockerfile`. Required when
-      `model` is `builtin`.
+    description: Image of the built-in model, with a tag or digest.
   imageDigests:
     type: string
     default: optional
     description: >-
-      Whether images must be pinned by digest. `required` rejects an image that has only a tag; `optional` accepts it.
+      `required` rejects images without a digest.
   imagePullPolicy:
     type: string
     default: Always
     description: >-
-      Pull policy of every container: `Always`, `IfNotPresent` or `Never`. With `Always`, the registry authorises every
-      pod start. With `IfNotPresent`, pods can start from a cached image while the registry is unavailable.
+      `Always`, `IfNotPresent` or `Never`. With `IfNotPresent`, cached images start while the registry is unavailable.
+    # With Always, the registry authorises every pod start.
   clusterOperatorImage:
     type: string
     default: ""
-    description: Image of the RabbitMQ cluster operator. Leave empty to use the image in the operator's manifest.
+    description: Overrides the image in the cluster operator's manifest.
   topologyOperatorImage:
     type: string
     default: ""
-    description: Image of the RabbitMQ topology operator. Leave empty to use the image in the operator's manifest.
+    description: Overrides the image in the topology operator's manifest.
   prometheusImage:
     type: string
     default: quay.io/prometheus/prometheus:v3.13.7
-    description: Prometheus image. If its tag is not a version such as `v3.13.7`, set `prometheusVersion`.
+    description: Prometheus image.
   prometheusOperatorImage:
     type: string
     default: ""
-    description: Image of prometheus-operator. Leave empty to use the image in the operator's manifest.
+    description: Overrides the image in prometheus-operator's manifest.
   prometheusConfigReloaderImage:
     type: string
     default: ""
-    description: >-
-      Image of the sidecar that reloads the Prometheus configuration. Its version must match prometheus-operator. Leave
-      empty to use the image in the operator's manifest.
+    description: Overrides the config reloader's image. Its version must match prometheus-operator.
   alertmanagerImage:
     type: string
     default: quay.io/prometheus/alertmanager:v0.34.2
-    description: >-
-      Alertmanager image. Alertmanager runs only if `alertWebhookUrl` or `alertSlackUrl` is set. If its tag is not a
-      version such as `v0.34.2`, set `alertmanagerVersion`.
+    description: Alertmanager image. It runs only with an alert receiver.
   nginxImage:
     type: string
     default: nginx:1.30.9-alpine
-    description: nginx image. It runs only in your own program, where it serves the `static` files of a `Web`.
+    description: nginx image, which serves the `static` files of a `Web`.
   redisExporterImage:
     type: string
     default: oliver006/redis_exporter:v1.99.0
-    description: Image of the Prometheus exporter for Redis.
+    description: Image of the Redis exporter.
   postgresExporterImage:
     type: string
     default: quay.io/prometheuscommunity/postgres-exporter:v0.19.0
-    description: Image of the Prometheus exporter for the single PostgreSQL server.
+    description: Image of the PostgreSQL exporter.
 
   # operators
   clusterOperatorManifest:
@@ -128,179 +121,141 @@ config:
   clusterOperatorManifestSha256:
     type: string
     default: ""
-    description: >-
-      SHA-256 checksum of `clusterOperatorManifest`. `eco2 setup` or `python -m eco2.infra.manifests pin --stack <stack>`
-      sets it.
+    description: Checksum of that manifest. Setup sets it.
+    # Without setup, set the checksums with: python -m eco2.infra.manifests pin --stack <stack>
   topologyOperatorManifest:
     type: string
     default: https://github.com/rabbitmq/messaging-topology-operator/releases/download/v1.16.0/messaging-topology-operator.yaml
-    description: >-
-      URL or path of the RabbitMQ topology operator's manifest. A relative path starts at the project root. With
-      `topologyWebhooks`, use the manifest whose name ends in `-with-certmanager.yaml`.
+    description: URL or path of the RabbitMQ topology operator's manifest.
   topologyOperatorManifestSha256:
     type: string
     default: ""
-    description: >-
-      SHA-256 checksum of `topologyOperatorManifest`. `eco2 setup` or `python -m eco2.infra.manifests pin --stack <stack>`
-      sets it.
+    description: Checksum of that manifest. Setup sets it.
   topologyWebhooks:
     type: boolean
     default: false
     description: >-
-      Install the admission webhooks and certificates that the manifests of the two RabbitMQ operators contain. Requires
-      cert-manager in the cluster.
+      Install the RabbitMQ operators' admission webhooks. Requires cert-manager, and the topology operator's
+      `-with-certmanager.yaml` manifest.
   topologyOperatorVersion:
     type: string
     default: ""
     description: >-
-      Version of the cluster's RabbitMQ topology operator, such as 1.20.1, when the stack does not install it. Empty
-      means older than 1.20. `eco2 setup` sets it.
+      Version of a topology operator that the stack does not install. Empty means older than 1.20. Setup sets it.
   postgresOperator:
     type: string
     default: own
     description: >-
-      Which CloudNativePG operator to use with `highAvailability`. `own` installs one; `existing` uses the cluster's.
-      An installed operator stays in the cluster.
+      `own` installs CloudNativePG when it is needed. `existing` uses the cluster's.
   postgresOperatorNamespace:
     type: string
     default: cnpg-system
-    description: Namespace of the cluster's CloudNativePG operator. Used when `postgresOperator` is `existing`.
+    description: Namespace of an existing CloudNativePG operator.
   postgresOperatorManifest:
     type: string
     default: https://github.com/cloudnative-pg/cloudnative-pg/releases/download/v1.31.0/cnpg-1.31.0.yaml
-    description: URL or path of the CloudNativePG operator's manifest. A relative path starts at the project root.
+    description: URL or path of CloudNativePG's manifest.
   postgresOperatorManifestSha256:
     type: string
     default: ""
-    description: >-
-      SHA-256 checksum of `postgresOperatorManifest`. `eco2 setup` or `python -m eco2.infra.manifests pin --stack <stack>`
-      sets it once `highAvailability` is on.
+    description: Checksum of that manifest. Setup sets it.
   prometheusOperatorManifest:
     type: string
     default: https://github.com/prometheus-operator/prometheus-operator/releases/download/v0.94.2/bundle.yaml
-    description: URL or path of prometheus-operator's manifest. A relative path starts at the project root.
+    description: URL or path of prometheus-operator's manifest.
   prometheusOperatorManifestSha256:
     type: string
     default: ""
-    description: >-
-      SHA-256 checksum of `prometheusOperatorManifest`. `eco2 setup` or `python -m eco2.infra.manifests pin --stack <stack>`
-      sets it.
+    description: Checksum of that manifest. Setup sets it.
 
   # network
   clientCidrs:
     type: string
     default: ""
     description: >-
-      Comma-separated CIDR ranges of the clients that may call the API. A load balancer uses them as its source ranges.
-      If empty, only a port-forward reaches the API, or every address with `authIssuer` or a load balancer.
-      Not used with `gatewayNamespace`, because the cluster's gateway then controls access.
+      Ranges of the clients that may call the API. If empty, the API is private, unless it has `authIssuer` or a load
+      balancer. Ignored with `gatewayNamespace`.
   nodeCidrs:
     type: string
     default: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10
-    description: >-
-      Comma-separated CIDR ranges of the nodes and of the API's load balancer. Pods see client traffic arrive from these
-      addresses. Used when `apiServiceType` is `LoadBalancer` and `clientCidrs` restricts the clients.
+    description: Ranges of the nodes and the load balancer. Behind one, the gateway admits these besides `clientCidrs`.
+    # Behind a load balancer, pods see the clients' traffic arrive from these addresses.
   gatewayNamespace:
     type: string
     default: ""
-    description: >-
-      Namespace of an existing gateway that replaces the stack's Envoy gateway. Its pods may call the API and authz.
-      Leave empty to deploy the stack's gateway.
+    description: Namespace of an existing gateway that replaces the stack's own. Its pods may call the API and authz.
   kubernetesApiCidrs:
     type: string
     default: 0.0.0.0/0
-    description: >-
-      Comma-separated CIDR ranges of the Kubernetes API, which the operators, RabbitMQ, Prometheus, CloudNativePG and
-      Kafka call. Include both the API servers and their Service, because network plugins differ in which address they
-      check. The default allows every address, because managed clusters replace their API servers.
+    description: Ranges of the Kubernetes API. Include both its servers and its Service.
+    # Network plugins differ in which address they check. The default allows every address, because managed clusters
+    # replace their API servers.
   kubernetesApiPorts:
     type: string
     default: 443,6443
-    description: Comma-separated ports of the Kubernetes API. Include those of both the Service and the API servers.
+    description: Comma-separated ports of the Kubernetes API's servers and Service.
   webhookNamespace:
     type: string
     default: ""
     description: >-
-      Namespace of the proxy pods through which the Kubernetes API server calls admission webhooks. Used with
-      `topologyWebhooks` or `highAvailability`. Leave empty if the API server calls webhooks directly.
+      Namespace of the proxy through which the Kubernetes API server calls admission webhooks, if it uses one.
   dnsPods:
     type: string
     default: kube-system/k8s-app=kube-dns
-    description: The cluster's DNS pods, as comma-separated selectors of the form `namespace/label=value`.
+    description: The cluster's DNS pods, as comma-separated `namespace/label=value` selectors.
   dnsCidrs:
     type: string
     default: ""
     description: >-
-      Comma-separated CIDR ranges of DNS servers that are not pods or that listen on the node, such as NodeLocal
-      DNSCache.
+      Ranges of other DNS servers, such as NodeLocal DNSCache. Add a new one before the cluster switches to it.
   dnsPorts:
     type: string
     default: "53"
-    description: >-
-      Comma-separated ports on which the DNS servers listen. Give the ports of the pods, not of their Service.
+    description: Comma-separated ports of the DNS pods.
   modelCidrs:
     type: string
     default: 0.0.0.0/0
-    description: >-
-      Comma-separated CIDR ranges in which workers may reach `modelBaseUrl`. Not needed if that URL names a Service in
-      the cluster.
+    description: Ranges in which workers may reach `modelBaseUrl` outside the cluster.
   modelPodPort:
     type: integer
     default: 0
-    description: >-
-      Port of the pods behind `modelBaseUrl`, if that URL names a Service in the cluster whose pods listen on a
-      different port. 0 uses the port in the URL.
+    description: Port of the pods behind `modelBaseUrl`, if it differs from their Service's.
   authJwksCidrs:
     type: string
     default: 0.0.0.0/0
-    description: >-
-      Comma-separated CIDR ranges in which the gateway may reach `authJwksUri`. Not needed if that URL names a Service
-      in the cluster.
+    description: Ranges in which the gateway may reach `authJwksUri` outside the cluster.
   authJwksPodPort:
     type: integer
     default: 0
-    description: >-
-      Port of the pods behind `authJwksUri`, if that URL names a Service in the cluster whose pods listen on a different
-      port. 0 uses the port in the URL.
+    description: Port of the pods behind `authJwksUri`, if it differs from their Service's.
   otlpCidrs:
     type: string
     default: 10.0.0.0/8
-    description: >-
-      Comma-separated CIDR ranges in which pods may reach the trace collector at `otlpEndpoint`. Not needed if that URL
-      names a Service in the cluster.
+    description: Ranges in which pods may reach `otlpEndpoint` outside the cluster.
   otlpPodPort:
     type: integer
     default: 0
-    description: >-
-      Port of the pods behind `otlpEndpoint`, if that URL names a Service in the cluster whose pods listen on a
-      different port. 0 uses the port in the URL.
+    description: Port of the pods behind `otlpEndpoint`, if it differs from their Service's.
   storeCidrs:
     type: string
     default: 10.0.0.0/8
-    description: >-
-      Comma-separated CIDR ranges in which pods may reach an external Redis, PostgreSQL or Kafka. Not needed for a
-      PostgreSQL or Kafka that is a Service in the cluster.
+    description: Ranges in which pods may reach Redis, PostgreSQL or Kafka outside the cluster.
   prometheusNamespace:
     type: string
     default: monitoring
-    description: >-
-      Namespace of the cluster's Prometheus, which is allowed to scrape the stack. Used when `monitoringOperator` is
-      false.
+    description: Namespace of the cluster's Prometheus, if `monitoringOperator` is false.
   kedaNamespace:
     type: string
     default: keda
-    description: Namespace of the cluster's KEDA. Used when `workerScaling` is `keda`.
+    description: Namespace of the cluster's KEDA.
   strimziNamespace:
     type: string
     default: strimzi
-    description: >-
-      Namespace of the cluster's Strimzi operator. Used when `eventBus` is `kafka` and `kafkaBootstrap` is empty.
+    description: Namespace of the cluster's Strimzi operator.
   istio:
     type: boolean
     default: false
-    description: >-
-      Enable Istio sidecar injection for the application's pods, and allow them to reach istiod. Requires the Istio CNI
-      plugin. Changing it restarts these pods.
+    description: Give the application's pods Istio sidecars, which restarts them. Requires the Istio CNI plugin.
 
   # storage
   storageClass:
@@ -311,132 +266,111 @@ config:
     type: string
     default: ""
     description: >-
-      Existing PriorityClass for the pods that have a volume. If empty, the stack creates the class `eco2-stores` with
-      the value 1000000, so that these pods can evict stateless pods from a full node.
+      Existing PriorityClass for pods with a volume. If empty, the stack creates `eco2-stores`, whose pods can evict
+      others.
   protectData:
     type: boolean
     default: true
-    description: >-
-      Make Pulumi refuse to delete brokers, queues, exchanges, stores, volumes, generated secrets and their namespaces.
-      Turn it off only for a disposable stack.
+    description: Refuse to delete brokers, queues, stores and other data. Turn it off only for a disposable stack.
   unprotect:
     type: string
     default: ""
     description: >-
-      Comma-separated names of the queues, exchanges and stores that a later update may delete, such as `scan.webhook`.
-      See docs/how-to/change-a-stack.md#delete-data-on-purpose.
+      Comma-separated names of the queues, exchanges and stores that a later update may delete. See
+      docs/how-to/change-a-stack.md#delete-data-on-purpose.
 
   # high availability
   production:
     type: boolean
     default: false
-    description: >-
-      Whether the stack serves real users. The checks then report what production lacks. For Eco²'s own stack, setup
-      also asks for a token issuer, a certificate and backups, and `userOpenScans` defaults to 5.
+    description: Whether the stack serves real users. Setup and doctor then report what production lacks.
   highAvailability:
     type: boolean
     default: false
     description: >-
-      Run Redis and PostgreSQL with replicas and automatic failover, and at least two pods of each service. Requires
-      three nodes in addition to the RabbitMQ nodes. To enable it on a running stack, follow
-      docs/how-to/high-availability.md.
+      Replicate Redis, PostgreSQL and the services across at least three nodes. See docs/how-to/high-availability.md.
   workerSurge:
     type: boolean
     default: true
     description: >-
-      Stop an old worker only after its replacement is ready. Turn it off if the cluster has no room for an extra pod;
-      a bad release then stops one pod of each worker Deployment.
+      Stop an old worker only after its replacement is ready. Turn it off if the cluster has no room for an extra pod.
+    # Without it, a bad release stops one pod of each worker Deployment.
   moveStores:
     type: string
     default: ""
     description: >-
-      Set this for the one update that changes `highAvailability` on a running stack. `forward` moves the data to the
-      replicated Redis and PostgreSQL; `back` returns to the single servers. Follow docs/how-to/high-availability.md.
+      `forward` or `back`, for the one update that changes `highAvailability` on a running stack.
 
   # backups
   backupUrl:
     type: string
     default: ""
     description: >-
-      S3 bucket and path for PostgreSQL backups, such as `s3://my-backups/prod`. The path must start out empty, and no
-      other stack may write to it. Requires `highAvailability`. If empty, there are no backups unless `awsBackups` is
-      on.
+      Empty S3 path for this stack's PostgreSQL backups, such as `s3://my-backups/prod`. Requires `highAvailability`.
   backupEndpoint:
     type: string
     default: ""
-    description: URL of the S3-compatible service that stores the backups. Leave empty for Amazon S3.
+    description: URL of an S3-compatible service. Leave empty for Amazon S3.
   backupAccessKeyId:
     type: string
     default: ""
-    description: Access key ID for the backup bucket. Set it with `--secret`. Without keys, the pods use their IAM role.
+    description: Access key ID for the bucket. Set it with `--secret`. Without keys, the pods use their IAM role.
   backupSecretAccessKey:
     type: string
     default: ""
-    description: Secret access key for the backup bucket. Set it with `--secret`.
+    description: Secret access key for the bucket. Set it with `--secret`.
   backupRoleArn:
     type: string
     default: ""
     description: >-
-      ARN of an IAM role for backups on EKS, used instead of keys. The ServiceAccount `postgres/postgres-ha` assumes it,
-      which requires an OIDC provider (IRSA). To let the stack create a role, use `awsBackups` instead.
+      Your own IAM role for backups on EKS. It must trust the ServiceAccount `postgres/postgres-ha` through OIDC.
+    # If that ServiceAccount has a Pod Identity association, set only backupUrl.
   backupCidrs:
     type: string
     default: 0.0.0.0/0
-    description: >-
-      Comma-separated CIDR ranges in which PostgreSQL may reach the S3 service. Not needed if `backupEndpoint` is a
-      Service in the cluster.
+    description: Ranges in which PostgreSQL may reach S3 outside the cluster.
   backupSchedule:
     type: string
     default: 0 3 * * *
-    description: Schedule of base backups, as a five-field cron expression in UTC. The first backup starts immediately.
+    description: Schedule of base backups, as a five-field cron expression in UTC.
   backupRetentionDays:
     type: integer
     default: 30
-    description: Length of the point-in-time recovery window, in days.
+    description: Length of the point-in-time recovery window.
   backupMaxAgeHours:
     type: integer
     default: 26
-    description: >-
-      `BackupTooOld` fires when the last successful base backup is older than this many hours.
+    description: Age of the last base backup at which `BackupTooOld` fires.
   restoreUrl:
     type: string
     default: ""
-    description: >-
-      The `backupUrl` of another stack. A new stack initialises its database from the backups there, using
-      `backupEndpoint` and the same credentials as for its own backups.
+    description: Another stack's `backupUrl`, from which a new stack restores its database.
   restoreTime:
     type: string
     default: ""
-    description: >-
-      Point in time to recover from `restoreUrl`, such as `2026-03-01T14:30:00Z`. Leave empty to recover to the end of
-      the archive.
+    description: Point in time to restore, such as `2026-03-01T14:30:00Z`. Empty means the latest.
 
   # RabbitMQ
   rabbitmqNodeDomain:
     type: string
     default: data
     description: >-
-      Reserves nodes for RabbitMQ. Brokers run on the nodes that have the label and taint `domain=VALUE`, and all other
-      pods avoid those nodes. Set it to an empty string to run brokers on any node. On AWS, a change replaces the nodes
-      and restarts the brokers one at a time.
+      Reserves the nodes with the label and taint `domain=VALUE` for the brokers. If empty, brokers run on any node. On
+      AWS, a change replaces the nodes.
   rabbitmqReplicas:
     type: integer
     default: 1
-    description: >-
-      Number of RabbitMQ brokers. It must be odd, and cannot be reduced later. Three brokers tolerate the loss of one.
+    description: Number of brokers. It must be odd, and cannot be reduced later.
   rabbitmqStorage:
     type: string
     default: 10Gi
-    description: >-
-      Volume size of each RabbitMQ broker. It must be at least twice the broker's memory limit, because RabbitMQ blocks
-      publishers when free disk space falls below 1.5 times that limit.
+    description: Volume size of each broker, at least twice its memory limit.
+    # RabbitMQ blocks publishers when the free disk space falls below 1.5 times the memory limit.
   rabbitmqResources:
     type: object
     default: {}
-    description: >-
-      CPU and memory of each RabbitMQ broker, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and `memoryLimit`.
-      An omitted field falls back to its own setting, such as `rabbitmqCpuRequest`. The operator reserves a fifth of the
-      memory limit as headroom.
+    description: CPU and memory of each broker.
+    # The operator reserves a fifth of the memory limit as headroom.
   rabbitmqCpuRequest:
     type: string
     default: 500m
@@ -456,75 +390,65 @@ config:
   rabbitmqDelayStartSeconds:
     type: integer
     default: 3
-    description: >-
-      Seconds that a broker waits for its DNS record before it starts. Raise it if your DNS servers cache negative
-      answers. The operator's default of 30 seconds would roughly double the time of a restart.
+    description: How long a starting broker waits for its DNS record. Raise it if your DNS caches negative answers.
+    # The operator's default of 30 seconds would roughly double the time of a restart.
   rabbitmqTerminationGraceSeconds:
     type: integer
     default: 60
-    description: >-
-      Seconds that a stopping broker has to hand over its queues before it is killed. Killing it loses no messages. The
-      operator's default is a week.
+    description: How long a stopping broker has to hand over its queues.
+    # Killing it loses no messages. The operator's default is a week.
   rabbitmqTlsSecret:
     type: string
     default: ""
-    description: >-
-      Name of a Secret in the `rabbitmq` namespace that holds the brokers' `tls.crt` and `tls.key`. You create and renew
-      it. When set, the brokers accept AMQP only over TLS.
+    description: Name of your TLS Secret in the namespace `rabbitmq`. The brokers then accept AMQP only over TLS.
   rabbitmqTlsCa:
     type: string
     default: ""
-    description: >-
-      PEM certificates of the CAs that clients trust for RabbitMQ. Before you change CAs, include both the current and
-      the next one. The value is not secret. Requires `rabbitmqTlsSecret` or `rabbitmqExisting`.
+    description: PEM certificates of the CAs that the brokers' clients trust. Before you change CAs, include both.
   rabbitmqOperators:
     type: string
     default: own
     description: >-
-      Which RabbitMQ operators to use. `own` installs them, `shared` installs them and also lets them reach the brokers
-      of other stacks, and `existing` uses the cluster's. Installed operators stay in the cluster.
+      `own` installs RabbitMQ's operators. `shared` also lets them reach other stacks' brokers. `existing` uses the
+      cluster's.
   rabbitmqOperatorsNamespace:
     type: string
     default: rabbitmq-system
-    description: Namespace of the cluster's RabbitMQ topology operator. Used when `rabbitmqOperators` is `existing`.
+    description: Namespace of an existing topology operator.
   rabbitmqExisting:
     type: string
     default: ""
     description: >-
-      Name of an existing RabbitmqCluster to use. The stack then deploys neither brokers nor RabbitMQ operators, so the
-      cluster must have both operators. Set it before the first update. The settings for the brokers' size then have no
-      effect, except `rabbitmqReplicas`, which the alerts use. `eco2.infra.restore` does not apply to an existing broker.
+      Name of an existing RabbitmqCluster to use. The cluster must have both operators. Set it before the first update.
+    # The settings for the brokers' size then have no effect, except rabbitmqReplicas, which the alerts use.
+    # eco2.infra.restore does not apply to an existing broker.
   rabbitmqExistingNamespace:
     type: string
     default: ""
-    description: Namespace of the RabbitmqCluster that `rabbitmqExisting` names.
+    description: Namespace of `rabbitmqExisting`.
   rabbitmqExistingNetworkPolicies:
     type: boolean
     default: false
     description: >-
-      Set to true if NetworkPolicies already protect `rabbitmqExisting`. The stack then adds a policy that admits its
-      own pods. On brokers without policies, that policy would block all other clients.
+      Add a NetworkPolicy that admits the stack to `rabbitmqExisting`. If the brokers have no other policies, this
+      blocks all other clients.
 
   # Redis
   redisPassword:
     type: string
     secret: true
-    description: >-
-      Redis password, at least 16 characters. With `highAvailability`, Redis accepts the previous password for 15
-      minutes after a change, while its clients are replaced.
+    description: Redis password, at least 16 characters.
+    # With highAvailability, Redis accepts the previous password for 15 minutes, while its clients are replaced.
   redisStorage:
     type: string
     default: 5Gi
     description: >-
-      Volume size of each Redis server. It must be at least twice `redisMaxMemory`, because two copies of the
-      append-only file exist during a rewrite. With `highAvailability`, allow three times, because a replica stores
-      another copy while it synchronises.
+      Volume size of each server, at least twice `redisMaxMemory`. With `highAvailability`, allow three times.
+    # A rewrite needs a second copy of the append-only file, and a replica stores a third while it synchronises.
   redisResources:
     type: object
     default: {}
-    description: >-
-      CPU and memory of each Redis server, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and `memoryLimit`. An
-      omitted field falls back to its own setting, such as `redisCpuRequest`.
+    description: CPU and memory of each Redis server.
   redisCpuRequest:
     type: string
     default: 200m
@@ -544,21 +468,18 @@ config:
   redisMaxMemory:
     type: string
     default: 640Mi
-    description: >-
-      Maximum size of the data in Redis. It must not exceed three quarters of the memory limit of Redis, which forks to
-      rewrite its append-only file.
+    description: Maximum size of the data, at most three quarters of the memory limit.
+    # Redis needs the rest when it forks to rewrite its append-only file.
 
   # PostgreSQL
   postgresHost:
     type: string
     default: ""
-    description: >-
-      Hostname of an external PostgreSQL server. It must have a database `character` that the user `postgres` owns.
-      Leave empty to run PostgreSQL in the cluster.
+    description: Hostname of an external server. It needs a database `character` that the user `postgres` owns.
   postgresPassword:
     type: string
     secret: true
-    description: Password of the PostgreSQL user `postgres`, at least 16 characters.
+    description: Password of the user `postgres`, at least 16 characters.
   postgresStorage:
     type: string
     default: 5Gi
@@ -566,9 +487,7 @@ config:
   postgresResources:
     type: object
     default: {}
-    description: >-
-      CPU and memory of each PostgreSQL server, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and
-      `memoryLimit`. An omitted field falls back to its own setting, such as `postgresCpuRequest`.
+    description: CPU and memory of each PostgreSQL server.
   postgresCpuRequest:
     type: string
     default: 200m
@@ -588,14 +507,13 @@ config:
   postgresMaxConnections:
     type: integer
     default: 100
-    description: >-
-      Maximum number of PostgreSQL connections. Each Character pod uses up to 11, and other pods use a few each.
+    description: Connection limit. Each Character pod uses up to 11, and other pods use a few.
 
   # gateway and authentication
   gatewayReplicas:
     type: integer
     default: 1
-    description: Number of gateway (Envoy) pods.
+    description: Number of gateway pods.
   gatewayResources:
     type: object
     default:
@@ -603,16 +521,14 @@ config:
       cpuLimit: "2"
       memoryRequest: 128Mi
       memoryLimit: 1Gi
-    description: >-
-      CPU and memory of each gateway pod. Envoy runs one thread per core of the CPU limit, and rejects requests when it
-      uses more than three quarters of the memory limit.
+    description: CPU and memory of each gateway pod. It rejects requests above three quarters of its memory limit.
+    # Envoy runs one thread per core of the CPU limit.
   authIssuer:
     type: string
     default: ""
     description: >-
-      Issuer (`iss` claim) of the tokens that the gateway accepts. When set, POST requests and requests for `/me` need a
-      valid token. If empty, there is no authentication: the API trusts the `X-User-ID` header, and admits only a
-      port-forward and `clientCidrs`.
+      Issuer (`iss` claim) of the tokens that the gateway requires. If empty, the API trusts the `X-User-ID` header. See
+      docs/how-to/authentication.md.
   authAudience:
     type: string
     default: ""
@@ -621,23 +537,21 @@ config:
     type: string
     default: aud
     description: >-
-      Token claim that must contain `authAudience`: `aud`, or `client_id` for Amazon Cognito access tokens.
+      Claim that contains the audience: `aud`, or `client_id` for Amazon Cognito access tokens.
   authJwksUri:
     type: string
     default: ""
-    description: >-
-      URL of the token issuer's public keys. Use the `jwks_uri` from its `/.well-known/openid-configuration`.
-      `authIssuer` requires either this or `authJwks`.
+    description: URL of the issuer's public keys. `authIssuer` requires this or `authJwks`.
   authJwks:
     type: string
     default: ""
-    description: The token issuer's public keys as a JSON Web Key Set. An alternative to `authJwksUri`.
+    description: The issuer's public keys, as a JSON Web Key Set.
   allowedHosts:
     type: string
     default: ""
     description: >-
       Comma-separated hostnames that an API without `authIssuer` serves besides `localhost`, such as
-      `scan.example.com,*.corp.example`. See docs/how-to/authentication.md.
+      `scan.example.com,*.corp.example`.
   corsOrigins:
     type: string
     default: ""
@@ -645,9 +559,8 @@ config:
   gatewayTlsSecret:
     type: string
     default: ""
-    description: >-
-      Name of a `kubernetes.io/tls` Secret in the `scan` namespace. You create and renew it. When set, the gateway
-      serves clients only over HTTPS, on port 443.
+    description: Name of your TLS Secret in the namespace `scan`. The gateway then serves only HTTPS, on port 443.
+    # If a renewed certificate is unusable, running pods keep the old one, and new pods do not become ready.
 
   # API
   apiReplicas:
@@ -658,65 +571,50 @@ config:
     type: string
     default: ""
     description: >-
-      Type of the Service that clients call: `ClusterIP` (reachable only inside the cluster) or `LoadBalancer`. A load
-      balancer that is not internal needs `authIssuer` and a certificate. Empty means `ClusterIP`, except that the
-      update refuses to remove a deployed load balancer.
+      `ClusterIP` or `LoadBalancer`. Empty means `ClusterIP`, but never removes a deployed load balancer. See
+      docs/how-to/production.md#open-the-api.
   apiAllowAnonymous:
     type: boolean
     default: false
-    description: >-
-      Allows a load balancer without `authIssuer`. Whoever reaches it can read and erase any user's data.
+    description: Allow a load balancer without `authIssuer`. Anyone who reaches it can read and erase any user's data.
   apiAllowPlainHttp:
     type: boolean
     default: false
-    description: >-
-      Allows a load balancer that is not internal to serve plain HTTP, as when TLS ends at a CDN. Tokens and photos
-      are unencrypted on their way to it.
+    description: Allow a public load balancer without TLS, as behind a CDN. Tokens and photos reach it unencrypted.
   apiUrl:
     type: string
     default: ""
-    description: >-
-      Public URL of the API, such as `https://api.example.com`. It appears in the stack's outputs; you create the DNS
-      record. If empty, the outputs use the Service's address, or that of the port-forward.
+    description: Public URL of the API, for the stack's outputs. You create the DNS record.
   apiCertificateArn:
     type: string
     default: ""
-    description: >-
-      ARN of a certificate in AWS Certificate Manager. When set, the load balancer serves HTTPS on port 443 and closes
-      port 80.
+    description: Certificate in AWS Certificate Manager. The load balancer then serves only HTTPS.
   apiLoadBalancerClass:
     type: string
     default: ""
-    description: >-
-      Class of the API's load balancer, such as `service.k8s.aws/nlb` for the AWS Load Balancer Controller. Kubernetes
-      rejects a change while the load balancer exists. Leave empty for the cluster's default.
+    description: Class of the load balancer, such as `service.k8s.aws/nlb`. A change needs a new load balancer.
   apiLoadBalancerScheme:
     type: string
     default: ""
     description: >-
-      Scheme of the API's load balancer on AWS: `internet-facing` or `internal`. A different scheme needs a new load
-      balancer with a new address; see docs/how-to/aws.md. If empty, an existing load balancer keeps its scheme and a
-      new one gets the controller's default.
+      `internet-facing` or `internal`, on AWS. A change needs a new load balancer.
+    # If empty, an existing load balancer keeps its scheme, and a new one gets the controller's default.
   apiLoadBalancerTargets:
     type: string
     default: ""
     description: >-
-      Set to `ip` to make the AWS Load Balancer Controller send traffic directly to the gateway pods, with readiness
-      gates. If empty, traffic goes through the nodes. A change keeps the address but interrupts traffic; see
-      docs/how-to/aws.md.
+      With `ip`, the AWS Load Balancer Controller sends traffic to pods instead of nodes. A change interrupts traffic
+      for minutes.
   apiServiceAnnotations:
     type: object
     default: {}
     description: >-
-      Annotations for the Service that clients call. They override the stack's annotations of the same name. Set one
-      with `--path` and a key such as `'eco2:apiServiceAnnotations["example.com/name"]'`.
+      Annotations that override those of the API's Service. Set one with `--path
+      'eco2:apiServiceAnnotations["example.com/name"]'`.
   apiResources:
     type: object
     default: {}
-    description: >-
-      CPU and memory of each API pod, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and `memoryLimit`. An
-      omitted field falls back to its own setting, such as `apiCpuRequest`. A pod decodes two photos at a time, and
-      large photos need up to 800 MB.
+    description: CPU and memory of each API pod. Large photos need up to 800 MB.
   apiCpuRequest:
     type: string
     default: 250m
@@ -737,36 +635,34 @@ config:
     type: integer
     default: 5000
     description: >-
-      Maximum number of accepted scans, and of webhooks, that wait in Redis to be published to RabbitMQ. Beyond it, the
-      API answers 429.
+      Maximum number of scans, and of webhooks, that wait to be published to RabbitMQ. Beyond it, the API answers 429.
   userOpenScans:
     type: integer
     default: -1
     description: >-
-      Maximum number of unfinished scans per user. Beyond it, the API answers 429. 0 means no limit. -1 means 5 if the
-      stack sets `authIssuer` or `production`, and otherwise no limit.
+      Maximum number of unfinished scans per user. 0 means no limit. -1 means 5 with `authIssuer` or `production`, and
+      otherwise no limit.
   userScansPerDay:
     type: integer
     default: 0
-    description: >-
-      Maximum number of scans that a user may start in 24 hours. Beyond it, the API answers 429. 0 means no limit.
+    description: Maximum number of scans per user in 24 hours. 0 means no limit.
   stateTtlSeconds:
     type: integer
     default: 3600
-    description: Seconds for which a scan's status and result are kept after its last change. At least 60.
+    description: How long a scan's result is kept after its last change. At least 60.
   apiScaling:
     type: string
     default: none
     description: >-
-      Autoscaler of the API pods: `none`, or `hpa` to scale by CPU usage. `hpa` requires metrics-server.
+      `none`, or `hpa` to scale by CPU usage, which requires metrics-server.
   apiMaxReplicas:
     type: integer
     default: 6
-    description: Maximum number of API pods when `apiScaling` is `hpa`.
+    description: Maximum number of autoscaled API pods.
   apiCpuTarget:
     type: integer
     default: 70
-    description: Target CPU usage of the API pods, in percent of their CPU request. Used when `apiScaling` is `hpa`.
+    description: Target CPU usage for `hpa`, in percent of the request.
 
   # scan workers
   workerReplicas:
@@ -776,15 +672,12 @@ config:
   workerConcurrency:
     type: integer
     default: 500
-    description: >-
-      Number of scans that each scan worker pod processes at once, with one thread per scan. It can be high because the
-      threads mostly wait for the model.
+    description: Number of scans that each pod processes at once, with one thread each.
+    # It can be high, because the threads mostly wait for the model.
   workerResources:
     type: object
     default: {}
-    description: >-
-      CPU and memory of each scan worker pod, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and `memoryLimit`.
-      An omitted field falls back to its own setting, such as `workerCpuRequest`.
+    description: CPU and memory of each scan worker pod.
   workerCpuRequest:
     type: string
     default: 500m
@@ -805,38 +698,32 @@ config:
     type: string
     default: none
     description: >-
-      Autoscaler of the scan worker pods: `none`, `keda` or `hpa`. `keda` scales by queue length and requires KEDA 2.16
-      or later. `hpa` scales by CPU usage and requires metrics-server; it suits only a fast model, because waiting
-      workers use no CPU.
+      `none`, `keda` to scale by queue length, or `hpa` to scale by CPU usage. `hpa` suits only a fast model.
+    # A worker that waits for the model uses no CPU.
   workerMaxReplicas:
     type: integer
     default: 6
-    description: Maximum number of scan worker pods when `workerScaling` is `keda` or `hpa`.
+    description: Maximum number of autoscaled scan worker pods.
   workerCpuTarget:
     type: integer
     default: 70
-    description: >-
-      Target CPU usage of the scan worker pods, in percent of their CPU request. Used when `workerScaling` is `hpa`.
+    description: Target CPU usage for `hpa`, in percent of the request.
   workerMessagesPerPod:
     type: integer
     default: 400
-    description: >-
-      Target number of queued and running scans per worker pod when `workerScaling` is `keda`. It must not exceed
-      `workerConcurrency`. Keep it lower, because a new pod takes time to start.
+    description: Target number of queued and running scans per pod for `keda`. Keep it below `workerConcurrency`.
+    # The margin covers the time that a new pod takes to start. Scans that wait for a retry do not count.
 
   # webhooks
   webhookSecret:
     type: string
     default: ""
     description: >-
-      Master secret from which each user's webhook signing secret is derived, at least 16 characters. Set it with
-      `--secret`. Changing it changes every user's secret. If empty, webhooks are disabled.
+      Enables webhooks. Set at least 16 characters with `--secret`. Changing it changes every user's signing secret.
   webhookPrivateCidrs:
     type: string
     default: ""
-    description: >-
-      Comma-separated private CIDR ranges to which webhooks may be sent. By default, only public addresses are allowed.
-      Every user can send webhooks to the ranges that you list.
+    description: Private ranges to which every user may send webhooks.
   webhookWorkerReplicas:
     type: integer
     default: 1
@@ -858,9 +745,7 @@ config:
   rewardWorkerResources:
     type: object
     default: {}
-    description: >-
-      CPU and memory of each reward worker pod, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and
-      `memoryLimit`. An omitted field falls back to its own setting, such as `rewardWorkerCpuRequest`.
+    description: CPU and memory of each reward worker pod.
   rewardWorkerCpuRequest:
     type: string
     default: 100m
@@ -880,13 +765,11 @@ config:
   deadletterReplaySeconds:
     type: integer
     default: 300
-    description: Seconds between automatic replays of dead-lettered rewards. A message is archived after three replays.
+    description: Interval between automatic replays of dead-lettered rewards. After three, a message is archived.
   celeryBeatResources:
     type: object
     default: {}
-    description: >-
-      CPU and memory of the celery-beat scheduler pod, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and
-      `memoryLimit`. An omitted field falls back to its own setting, such as `celeryBeatCpuRequest`.
+    description: CPU and memory of the celery-beat pod.
   celeryBeatCpuRequest:
     type: string
     default: 20m
@@ -910,17 +793,15 @@ config:
   characterReplicas:
     type: integer
     default: 1
-    description: Number of pods of the Character service, which grants rewards.
+    description: Number of Character pods, which grant rewards.
   eventRetentionDays:
     type: integer
     default: 0
-    description: Days for which events stay in the event store. 0 keeps them forever.
+    description: How long events stay in the event store. 0 keeps them forever.
   characterResources:
     type: object
     default: {}
-    description: >-
-      CPU and memory of each Character pod, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and `memoryLimit`.
-      An omitted field falls back to its own setting, such as `characterCpuRequest`.
+    description: CPU and memory of each Character pod.
   characterCpuRequest:
     type: string
     default: 100m
@@ -940,14 +821,11 @@ config:
   saverReplicas:
     type: integer
     default: 1
-    description: >-
-      Number of pods of each of the two workers that save rewards to PostgreSQL, character-worker and users-worker.
+    description: Number of pods each of character-worker and users-worker, which save rewards.
   saverResources:
     type: object
     default: {}
-    description: >-
-      CPU and memory of each character-worker and users-worker pod, in the fields `cpuRequest`, `cpuLimit`,
-      `memoryRequest` and `memoryLimit`. An omitted field falls back to its own setting, such as `saverCpuRequest`.
+    description: CPU and memory of each character-worker and users-worker pod.
   saverCpuRequest:
     type: string
     default: 50m
@@ -975,35 +853,30 @@ config:
     type: string
     default: rabbitmq
     description: >-
-      Transport that delivers events to their consumers: `rabbitmq` or `kafka`. See docs/how-to/events.md.
+      Transport for events: `rabbitmq` or `kafka`. See docs/how-to/events.md.
   kafkaBootstrap:
     type: string
     default: ""
     description: >-
-      Comma-separated bootstrap servers of an existing Kafka, such as `kafka.kafka.svc:9092`. If empty and `eventBus` is
-      `kafka`, the stack deploys Kafka, which requires the Strimzi operator.
+      Comma-separated bootstrap servers of an existing Kafka. If empty, the stack deploys Kafka, which requires Strimzi.
   kafkaSecret:
     type: string
     default: ""
-    description: >-
-      Name of a Secret in the `events` namespace with `ca.crt`, `user.crt` and `user.key`, for TLS connections to
-      `kafkaBootstrap`. Leave empty to connect without TLS.
+    description: Secret in the namespace `events` with `ca.crt`, `user.crt` and `user.key`, for TLS to `kafkaBootstrap`.
   kafkaVersion:
     type: string
     default: 4.3.2
-    description: Kafka version that Strimzi runs. The installed Strimzi operator must support it.
+    description: Kafka version. Your Strimzi operator must support it.
   kafkaMetadataVersion:
     type: string
     default: ""
     description: >-
-      Version of Kafka's metadata format, such as 4.2. If empty, it follows the major and minor version of
-      `kafkaVersion`. Brokers cannot be downgraded below it, so keep the old value until you trust a new `kafkaVersion`.
+      Version of Kafka's metadata, below which brokers cannot be downgraded. If empty, it follows `kafkaVersion`.
   kafkaReplicas:
     type: integer
     default: 3
-    description: >-
-      Number of Kafka brokers, which must be odd if the stack deploys them. Each topic is replicated to up to three
-      brokers.
+    description: Number of Kafka brokers, which must be odd if the stack deploys them.
+    # Each topic is replicated to up to three brokers.
   kafkaStorage:
     type: string
     default: 10Gi
@@ -1019,23 +892,21 @@ config:
   eventsWorkerReplicas:
     type: integer
     default: 1
-    description: Number of events-worker pods, which consume events from Kafka. More than 3 pods add no throughput.
+    description: Number of events-worker pods. More than 3 add no throughput.
   eventsWorkerResources:
     type: object
     default: {cpuRequest: 50m, cpuLimit: "1", memoryRequest: 128Mi, memoryLimit: 512Mi}
-    description: CPU and memory of each events-worker pod, and of the `outbox` pod that supervises Debezium.
+    description: CPU and memory of each events-worker pod, and of the `outbox` pod.
 
   # token block list
   authzReplicas:
     type: integer
     default: 1
-    description: Number of pods of authz, the service that rejects blocked tokens.
+    description: Number of authz pods, which reject blocked tokens.
   authzResources:
     type: object
     default: {}
-    description: >-
-      CPU and memory of each authz pod, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and `memoryLimit`. An
-      omitted field falls back to its own setting, such as `authzCpuRequest`.
+    description: CPU and memory of each authz pod.
   authzCpuRequest:
     type: string
     default: 50m
@@ -1058,44 +929,40 @@ config:
     type: string
     default: external
     description: >-
-      Which model classifies photos. `external` calls the endpoint at `modelBaseUrl` and requires `modelApiKey`.
-      `builtin` runs a model in the cluster and requires `modelImage`.
+      `external` calls `modelBaseUrl`, and requires `modelApiKey`. `builtin` runs `modelImage` in the cluster.
   modelBaseUrl:
     type: string
     default: https://api.openai.com/v1
-    description: >-
-      Base URL of the external model's OpenAI-compatible API. It may include a query, such as Azure's `api-version`.
+    description: Base URL of an OpenAI-compatible API. It may include a query, such as Azure's `api-version`.
   modelApiKey:
     type: string
     default: unset
-    description: API key for `modelBaseUrl`. Required when `model` is `external`. Set it with `--secret`.
+    description: API key for `modelBaseUrl`. Set it with `--secret`.
   modelVision:
     type: string
     default: gpt-5.2
-    description: Name of the external model that classifies the photo.
+    description: External model that classifies the photo.
   modelAnswer:
     type: string
     default: gpt-5.2
-    description: Name of the external model that writes the answer.
+    description: External model that writes the answer.
   modelTimeoutSeconds:
     type: integer
     default: 60
-    description: >-
-      Timeout of one call to the model. A longer one also extends the scan workers' grace period. For a slow server,
-      also lower `workerConcurrency`.
+    description: Timeout of one model call. For a slow server, also lower `workerConcurrency`.
+    # A longer timeout also extends the scan workers' grace period.
   modelRequestFields:
     type: string
     default: ""
     description: >-
-      JSON object whose fields are added to each request to the external model, such as `{"temperature": 0}`. It is not
-      treated as a secret.
+      JSON fields to add to each request, such as `{"temperature": 0}`. They are not secret.
   imageUrlDownloader:
     type: string
     default: ""
     description: >-
-      Who downloads a scan's `image_url`. `worker` lets the scan workers connect to port 443 of public addresses.
-      `model` passes the URL on, and `none` accepts only uploads. Empty means `worker`, or `none` if `modelCidrs`
-      restricts the workers' access to an external model.
+      Who downloads a scan's `image_url`: `worker`, `model` or `none`. Empty means `worker`, or `none` if `modelCidrs`
+      restricts an external model.
+    # With worker, the scan workers may connect to port 443 of public addresses.
   modelReplicas:
     type: integer
     default: 1
@@ -1103,9 +970,8 @@ config:
   modelThreads:
     type: integer
     default: 1
-    description: >-
-      Number of photos that each pod of the built-in model processes at once. Each photo uses one core, or up to four
-      while they are idle.
+    description: Number of photos that each built-in model pod processes at once. Allow one core for each.
+    # A photo uses up to four cores while they are idle.
   modelResources:
     type: object
     default:
@@ -1119,25 +985,23 @@ config:
   monitoringOperator:
     type: boolean
     default: true
-    description: >-
-      Install prometheus-operator and Prometheus. Set to false if the cluster already has both. The stack creates its
-      ServiceMonitors, alert rules and dashboards either way.
+    description: Install prometheus-operator and Prometheus. Set to false if the cluster has both.
+    # The stack creates its ServiceMonitors, alert rules and dashboards either way.
   prometheusRelease:
     type: string
     default: prometheus
     description: >-
-      Value of the `release` label by which Prometheus selects ServiceMonitors and rules. With kube-prometheus-stack,
-      use the name of its Helm release.
+      The `release` label by which Prometheus selects monitors and rules. With kube-prometheus-stack, use its Helm
+      release's name.
   prometheusVersion:
     type: string
     default: ""
-    description: >-
-      Version of Prometheus in `prometheusImage`. The operator uses it to choose command-line flags.
-      Empty means the version in the image's tag, or 3.13.4 if the tag has none.
+    description: Version of `prometheusImage`, if its tag has none. The fallback is 3.13.4.
+    # The operator chooses command-line flags by the version.
   prometheusRetentionDays:
     type: integer
     default: 15
-    description: Days for which Prometheus keeps metrics. At least 3, the longest window of an alert.
+    description: How long Prometheus keeps metrics. At least 3, the longest window of an alert.
   prometheusStorage:
     type: string
     default: 10Gi
@@ -1145,9 +1009,7 @@ config:
   prometheusResources:
     type: object
     default: {}
-    description: >-
-      CPU and memory of each Prometheus pod, in the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and `memoryLimit`.
-      An omitted field falls back to its own setting, such as `prometheusCpuRequest`.
+    description: CPU and memory of each Prometheus pod.
   prometheusCpuRequest:
     type: string
     default: 100m
@@ -1169,168 +1031,139 @@ config:
   alertQueueMessages:
     type: integer
     default: 0
-    description: >-
-      `QueueTooLong` fires when a work queue holds more than this many messages, and `EventsWait` when more events wait
-      in Kafka. With 0, it is twice the number of worker threads, and at least 1000.
+    description: Threshold of `QueueTooLong` and `EventsWait`. 0 means twice the worker threads, and at least 1000.
   alertUnackedMessages:
     type: integer
     default: 0
-    description: >-
-      `TooManyUnacked` fires when the work queues together have more than this many unacknowledged messages. With 0, it
-      is 1.5 times the number of worker threads, and at least 100.
+    description: Threshold of `TooManyUnacked`. 0 means 1.5 times the worker threads, and at least 100.
   alertActiveTasks:
     type: integer
     default: 0
-    description: >-
-      `WorkersFull` fires when more than this many tasks are running. With 0, it is 95% of the number of worker threads.
+    description: Threshold of `WorkersFull`. 0 means 95% of the worker threads.
   alertFailuresPerMinute:
     type: integer
     default: 10
-    description: >-
-      `TasksFail` fires when failed tasks and rejected messages together exceed this many per minute.
+    description: Threshold of `TasksFail`, which counts failed tasks and rejected messages.
   alertOutboxSeconds:
     type: integer
     default: 120
-    description: >-
-      `OutboxWaits` fires when an accepted scan has waited more than this many seconds to be published to RabbitMQ. Keep
-      it longer than a broker restart.
+    description: Threshold of `OutboxWaits`. Keep it longer than a broker restart.
   alertRewardPendingSeconds:
     type: integer
     default: 300
-    description: >-
-      `RewardsPending` fires when rewards have been waiting for this many seconds. Keep it longer than the web page
-      waits for a reward, and shorter than all retries plus one replay.
+    description: Threshold of `RewardsPending`. Keep it shorter than all retries plus one replay.
+    # It should also be longer than the web page waits for a reward.
   alertReplaySeconds:
     type: integer
     default: 1200
-    description: >-
-      `DeadLettersStay` fires when an automatically replayed dead-letter queue has not been empty for this many seconds.
-      Allow enough time for three replays and their retries.
+    description: Threshold of `DeadLettersStay`. Allow enough time for three replays and their retries.
   alertRunbooks:
     type: string
     default: docs/runbooks.md
-    description: URL at which you publish docs/runbooks.md. Each alert links to it, with the alert's name as the anchor.
+    description: URL at which you publish docs/runbooks.md. Each alert links to it.
   alertWebhookUrl:
     type: string
     default: ""
-    description: URL that receives every alert as Alertmanager's webhook JSON. Set it with `--secret`.
+    description: URL that receives alerts as Alertmanager's webhook JSON. Set it with `--secret`.
   alertSlackUrl:
     type: string
     default: ""
-    description: URL of a Slack incoming webhook that receives every alert. Set it with `--secret`.
+    description: Slack webhook URL that receives alerts. Set it with `--secret`.
   alertReceiverPorts:
     type: string
     default: "443"
-    description: >-
-      Comma-separated ports on which Alertmanager may call its receivers. For a Service in the cluster, give the port of
-      its pods.
+    description: Comma-separated ports of the receivers. For a Service, give the port of its pods.
   alertReceiverCidrs:
     type: string
     default: ""
-    description: >-
-      Comma-separated CIDR ranges in which Alertmanager may call its receivers. If this and `alertReceiverNamespace` are
-      both empty, it may call any public address.
+    description: Ranges of the receivers. Without this or `alertReceiverNamespace`, any public address is allowed.
   alertReceiverNamespace:
     type: string
     default: ""
-    description: Namespace of an alert receiver that is a Service in the cluster.
+    description: Namespace of a receiver in the cluster.
   alertmanagerVersion:
     type: string
     default: ""
-    description: >-
-      Version of Alertmanager in `alertmanagerImage`. The operator uses it to choose command-line flags.
-      Empty means the version in the image's tag, or 0.28.1 if the tag has none.
+    description: Version of `alertmanagerImage`, if its tag has none. The fallback is 0.28.1.
 
   # AWS
   awsClusterName:
     type: string
     default: ""
     description: >-
-      Name of the existing EKS cluster. When set, the stack creates a node group for RabbitMQ, EBS storage and an ECR
-      repository. Leave empty to create no AWS resources.
+      Name of the existing EKS cluster. If empty, the stack creates no AWS resources. See docs/reference/aws.md.
   awsVpcId:
     type: string
     default: ""
-    description: ID of the EKS cluster's VPC. Required only for ElastiCache and RDS.
+    description: ID of the cluster's VPC, for ElastiCache and RDS.
   awsSubnetIds:
     type: string
     default: ""
-    description: >-
-      Comma-separated IDs of three or more private subnets with outbound access, each in a different availability zone.
-      An update that changes them is rejected; see docs/how-to/aws.md.
+    description: Comma-separated IDs of three or more private subnets with outbound access, each in a different zone.
   awsClusterSecurityGroupId:
     type: string
     default: ""
-    description: ID of the cluster security group that EKS created for the nodes and pods.
+    description: ID of the cluster security group that EKS created.
   awsDataInstanceType:
     type: string
     default: m7i.large
     description: >-
-      EC2 instance type of the RabbitMQ nodes. The default has two cores. RabbitMQ's production checklist asks for four,
-      which `m7i.xlarge` has.
+      Instance type of the brokers' nodes. The default has two cores; RabbitMQ recommends four, as in `m7i.xlarge`.
   awsDataAmiType:
     type: string
     default: AL2023_x86_64_STANDARD
-    description: >-
-      AMI type of the RabbitMQ nodes. It must match the CPU architecture of `awsDataInstanceType` and of the images. An
-      update that changes it is rejected; see docs/how-to/aws.md.
+    description: AMI type of the brokers' nodes. It must match the architecture of the instances and the images.
   awsDataDiskGib:
     type: integer
     default: 50
-    description: >-
-      Root disk size of each RabbitMQ node, in GiB. It holds images and logs; the brokers have their own volumes.
+    description: Root disk size of each broker's node, for images and logs.
   awsCniOnNodes:
     type: boolean
     default: true
-    description: >-
-      Give the RabbitMQ nodes the IAM permissions of the VPC CNI. Set to false if the vpc-cni add-on has its own role.
+    description: Give the brokers' nodes the VPC CNI's IAM permissions. Turn it off only if vpc-cni has its own role.
   awsEbsCsi:
     type: boolean
     default: true
-    description: Install the EBS CSI driver and create the StorageClass. Set to false if the cluster already has both.
+    description: Install the EBS CSI driver and the StorageClass. Set to false if the cluster has both.
   awsPodIdentityAgent:
     type: boolean
     default: true
-    description: Install the EKS Pod Identity agent. Set to false if the cluster already has it.
+    description: Install the EKS Pod Identity agent. Set to false if the cluster has it.
   awsBackups:
     type: boolean
     default: false
     description: >-
-      Back up PostgreSQL to S3 without access keys. The stack creates an IAM role, its Pod Identity association and,
-      unless `backupUrl` is set, a bucket. Requires `highAvailability`.
+      Create an IAM role for PostgreSQL's backups, and a bucket unless `backupUrl` is set. Requires `highAvailability`.
   awsRepository:
     type: string
     default: eco2-app
-    description: >-
-      Name of the ECR repository to create for the application's image. Set it to an empty string to create none.
+    description: Name of the ECR repository to create. If empty, the stack creates none.
   elasticacheTokenUpdate:
     type: string
     default: ""
     description: >-
-      How ElastiCache applies a new `redisPassword`. First use `ROTATE`, which accepts both passwords, then `SET`, which
-      accepts only the new one. Empty keeps the current strategy. See docs/how-to/aws.md.
+      How ElastiCache applies a new `redisPassword`: first `ROTATE`, which accepts both passwords, then `SET`.
+    # Empty keeps the current strategy.
   elasticacheNodeType:
     type: string
     default: ""
     description: >-
-      ElastiCache node type, such as `cache.m7g.large`. When set, the stack uses ElastiCache instead of running Redis in
-      the cluster.
+      Replaces Redis with ElastiCache of this type, such as `cache.m7g.large`. Read
+      docs/how-to/aws.md#use-elasticache-and-rds first.
   rdsInstanceClass:
     type: string
     default: ""
     description: >-
-      RDS instance class, such as `db.m7g.large`. When set, the stack uses RDS instead of running PostgreSQL in the
-      cluster.
+      Replaces PostgreSQL with RDS of this class, such as `db.m7g.large`. Read
+      docs/how-to/aws.md#use-elasticache-and-rds first.
 
   # logs and traces
   logLevel:
     type: string
     default: INFO
     description: >-
-      Log level of the application's services: `DEBUG`, `INFO`, `WARNING` or `ERROR`.
+      `DEBUG`, `INFO`, `WARNING` or `ERROR`.
   otlpEndpoint:
     type: string
     default: ""
-    description: >-
-      URL of a collector that accepts traces as OTLP over HTTP, such as `http://collector.tracing.svc:4318`. If empty,
-      tracing is disabled.
+    description: Enables tracing to this OTLP collector over HTTP, such as `http://collector.tracing.svc:4318`.

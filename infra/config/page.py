@@ -13,11 +13,8 @@ PAGE = ROOT / "docs" / "reference" / "settings.md"
 
 HEAD = """# Settings
 
-Most stacks need only the [common settings](#common-settings). `eco2 setup` sets the required ones and those that
-depend on your cluster; see [Deploy to production](../how-to/production.md).
-
-To change a setting, add the prefix `eco2:` to its name, then update the stack. Pulumi stores the value in
-`Pulumi.<stack>.yaml`. Use `--path` to set one field of an object, and `--secret` to be prompted for a secret:
+`eco2 setup` sets the required settings, and those that depend on your cluster. To change one, add the prefix `eco2:` to
+its name, and update the stack. Use `--path` for one field of an object, and `--secret` for a secret:
 
 ```console
 $ pulumi config set eco2:apiReplicas 2
@@ -26,10 +23,21 @@ $ pulumi config set --secret eco2:modelApiKey
 $ pulumi up
 ```
 
-CPU, memory and volume sizes are Kubernetes quantities: `500m` is half a core, and `1Gi` is 2³⁰ bytes. The tables show
-the defaults, some of which `Pulumi.dev.yaml` and `Pulumi.prod.yaml` override.
+The most common settings are: {common}.
+
+A setting whose name ends in `Cidrs` takes comma-separated CIDR ranges. Sizes are Kubernetes quantities, such as `1Gi`.
+`Pulumi.dev.yaml` and `Pulumi.prod.yaml` override some of the defaults below.
 
 `make settings` generates this page from [`Pulumi.yaml`](../../Pulumi.yaml).
+"""
+SIZES_HEAD = """
+## CPU and memory
+
+Each object such as `apiResources` has the fields `cpuRequest`, `cpuLimit`, `memoryRequest` and `memoryLimit`. If its
+default is `{}`, an omitted field falls back to these settings:
+
+| Settings | CPU request | CPU limit | Memory request | Memory limit |
+|---|---|---|---|---|
 """
 COMMON = (
     "appImage",
@@ -48,30 +56,46 @@ COMMON = (
 _GROUP = re.compile(r"(?m)^\n  # (.+)\n((?:  .*\n)+)")
 """Matches a comment that follows a blank line, and the settings up to the next blank line."""
 _KEY = re.compile(r"(?m)^  (\w+):$")
-_MANUAL_PAGE = re.compile(r"docs/([\w/-]+\.md)")
+_MANUAL_PAGE = re.compile(r"docs/([\w/-]+\.md)(#[\w-]+)?")
+_SIZES = ("CpuRequest", "CpuLimit", "MemoryRequest", "MemoryLimit")
 
 
 def page(project: str) -> str:
     """Returns the Markdown page for the text of a Pulumi.yaml."""
     declared = yaml.safe_load(project)["config"]
-    groups = [("common settings", COMMON), *((title, _KEY.findall(keys)) for title, keys in _GROUP.findall(project))]
-    return HEAD + "".join(_format_settings_table(title, names, declared) for title, names in groups)
+    groups = [(title, _KEY.findall(keys)) for title, keys in _GROUP.findall(project)]
+    tables = "".join(_format_settings_table(title, names, declared) for title, names in groups)
+    return HEAD.format(common=_format_names(COMMON)) + tables + _format_sizes_table(declared)
+
+
+def _format_names(names: Iterable[str]) -> str:
+    return ", ".join(f"`{name}`" for name in names)
 
 
 def _format_settings_table(title: str, names: Iterable[str], declared: Mapping[str, Any]) -> str:
-    head = f"\n## {title[0].upper()}{title[1:]}\n\n| Setting | Type | Default | Description |\n|---|---|---|---|\n"
-    return head + "".join(row(name, declared[name]) for name in names)
+    head = f"\n## {title[0].upper()}{title[1:]}\n\n| Setting | Default | Description |\n|---|---|---|\n"
+    return head + "".join(row(name, declared[name]) for name in names if not name.endswith(_SIZES))
+
+
+def _format_sizes_table(declared: Mapping[str, Any]) -> str:
+    """Gives each component's four settings for CPU and memory one row."""
+    components = [name.removesuffix("CpuRequest") for name in declared if name.endswith("CpuRequest")]
+    table = SIZES_HEAD
+    for component in components:
+        names = [component + size for size in _SIZES]
+        defaults = " | ".join(default(declared[name]) for name in names)
+        table += f"| {_format_names(names)} | {defaults} |\n"
+    return table
 
 
 def row(name: str, key: Mapping[str, Any]) -> str:
-    type_ = "secret" if key.get("secret") else key["type"]
-    description = _MANUAL_PAGE.sub(r"[\1](../\1)", key["description"])
-    return f"| `{name}` | {type_} | {default(key)} | {description} |\n"
+    description = _MANUAL_PAGE.sub(r"[\1](../\1\2)", key["description"])
+    return f"| `{name}` | {default(key)} | {description} |\n"
 
 
 def default(key: Mapping[str, Any]) -> str:
     if "default" not in key:
-        return "required"
+        return "required secret" if key.get("secret") else "required"
     value = key["default"]
     return f"`{value if isinstance(value, str) else json.dumps(value)}`" if value != "" else "empty"
 

@@ -1,4 +1,8 @@
-"""Tells an application's stateless workloads, and the objects that serve them, from brokers, stores and operators."""
+"""Tells an application's stateless workloads, and the objects that serve them, from brokers, stores and operators.
+
+An application is a Deployment, DaemonSet, Pod, Job or CronJob. That excludes servers with the image of a common store
+or broker, the operators that Eco² installs, and anything in kube-system.
+"""
 
 import math
 import re

@@ -1,4 +1,7 @@
-"""Plans the base of a comparison, and caches the state that it would deploy."""
+"""Plans the base of a comparison, and caches the state that it would deploy.
+
+The cache lasts until a package changes, or an outside file or environment variable that the base has read.
+"""
 
 import json
 import os

@@ -1,4 +1,8 @@
-"""Reports the warnings of the program, its hooks, the providers and the engine."""
+"""Reports the warnings of the program, its hooks, the providers and the engine.
+
+A warning is new unless the base has the same text for the same resource. `eco2 deploy` and ``--event-log`` never run
+the base's program, so they list all warnings, outside the verdict.
+"""
 
 import re
 from collections.abc import Collection, Iterable

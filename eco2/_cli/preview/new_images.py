@@ -1,4 +1,8 @@
-"""Reports the images that a release of the working tree builds, and the workloads that get them."""
+"""Reports the images that a release of the working tree builds, and the workloads that get them.
+
+An image counts only if its setting is empty or has a tag that Eco² has built. Sources that Git ignores are not
+compared.
+"""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass

@@ -1,4 +1,7 @@
-"""The changes that are known to be routine. Only these can get the verdict ``OK``."""
+"""The changes that are known to be routine. Only these can get the verdict ``OK``.
+
+A riskier section of the report overrules these rules, as for zero replicas or a variable named AUTH_REQUIRED.
+"""
 
 import re
 from collections.abc import Callable

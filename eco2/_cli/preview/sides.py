@@ -1,4 +1,8 @@
-"""The two sides of a comparison, and how the working tree's project is found in the base."""
+"""The two sides of a comparison, and how the working tree's project is found in the base.
+
+Each side runs its own code, including path dependencies and submodules. The base has no files that Git ignores, so an
+asset that Git ignores always counts as changed.
+"""
 
 import ast
 from collections.abc import Iterable, Iterator

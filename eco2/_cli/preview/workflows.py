@@ -1,4 +1,8 @@
-"""Finds the edits with which a pull request changes its own check."""
+"""Finds the edits with which a pull request changes its own check.
+
+The pull request's own code writes the report, so a deliberate edit can also suppress these findings. Only a required
+review prevents that.
+"""
 
 import json
 import re

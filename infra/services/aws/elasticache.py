@@ -1,4 +1,7 @@
-"""Managed Redis: ElastiCache in two zones, encrypted at rest and in transit."""
+"""Managed Redis: ElastiCache in two zones, encrypted at rest and in transit.
+
+A failover can lose the latest writes, because ElastiCache confirms a write before its replica has it.
+"""
 
 from dataclasses import dataclass
 from functools import partial

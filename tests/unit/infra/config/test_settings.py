@@ -49,10 +49,11 @@ def test_stack_files_have_no_unknown_keys(stack: str) -> None:
 def test_settings_page_matches_pulumi_yaml() -> None:
     written = PAGE.read_text()
     assert written == page((ROOT / "Pulumi.yaml").read_text()), "run `make settings`"
-    listed = re.findall(r"(?m)^\| `(\w+)` \|", written)
-    assert listed[:12] == list(COMMON)
-    assert listed[12:] == list(SCHEMA)
+    first_cells = re.findall(r"(?m)^\| (`.+?`) \|", written)
+    assert sorted(re.findall(r"\w+", " ".join(first_cells))) == sorted(SCHEMA)
+    assert set(COMMON) <= set(SCHEMA)
     assert "(../how-to/high-availability.md)" in written, "a page named in a description was not linked"
+    assert "(../how-to/change-a-stack.md#delete-data-on-purpose)" in written, "a link lost its anchor"
 
 
 def test_secrets_load_after_typing_cache_eviction() -> None:
