@@ -442,9 +442,8 @@ config:
   redisStorage:
     type: string
     default: 5Gi
-    description: >-
-      Volume size of each server, at least twice `redisMaxMemory`. With `highAvailability`, allow three times.
-    # A rewrite needs a second copy of the append-only file, and a replica stores a third while it synchronises.
+    description: Volume size of each Redis server, at least four times `redisMaxMemory`.
+    # Several copies of the data exist while Redis rewrites its files.
   redisResources:
     type: object
     default: {}

@@ -1,7 +1,7 @@
 """Tells an application's stateless workloads, and the objects that serve them, from brokers, stores and operators.
 
 An application is a Deployment, DaemonSet, Pod, Job or CronJob. That excludes servers with the image of a common store
-or broker, the operators that Eco² installs, and anything in kube-system.
+or broker, the operators that Eco² installs, and anything in a ``kube-*`` namespace.
 """
 
 import math
