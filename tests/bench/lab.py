@@ -129,7 +129,7 @@ def program() -> Iterator[Figure]:
 
 def rendered(stack: Stack, out: Path) -> Path:
     """Renders the objects of the lab's deployed stack to files."""
-    render = [sys.executable, "-m", "eco2", "render", "--stack", stack.name, "--stack-file", str(stack.config_file)]
+    render = [sys.executable, "-m", "eco2", "render", "--stack", stack.name, "--config-file", str(stack.config_file)]
     subprocess.run([*render, "--out", str(out)], cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
     return out
 

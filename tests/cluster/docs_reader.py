@@ -1,6 +1,5 @@
 """Simulates a reader who runs the commands printed in the docs."""
 
-import re
 import shutil
 import subprocess
 import sys
@@ -36,13 +35,10 @@ class DocsReader:
         return self.shell(*self.words(printed, **values), check=False, cwd=self.folder, timeout_seconds=1500)
 
     def words(self, printed: str, **values: str) -> tuple[str, ...]:
-        """Builds the command line for a printed command, with ``values`` for its uppercase placeholders.
-
-        The command runs in a shell that has the functions defined in the docs.
-        """
+        """Builds the command line for a printed command, with ``values`` for its uppercase placeholders."""
         command = manual.fill_placeholders(printed, {"STACK": self.shell.environment["PULUMI_STACK"], **values})
-        context = [manual.SET_CONTEXT] if re.search(r"kubectl |^deadletters ", command) else []
-        script = "\n".join([_ECO2, *context, *manual.matching(manual.DEFINES), command])
+        context = [manual.SET_CONTEXT] if "kubectl " in command else []
+        script = "\n".join([_ECO2, *context, command])
         return ("bash", "-c", manual.with_context(script))
 
 

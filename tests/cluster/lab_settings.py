@@ -9,7 +9,7 @@ from tests.cluster.profiles import SETUP_OPERATOR
 from tests.common.clients import ROOT
 from tests.common.collector import SETTINGS as TRACING
 
-LAB = [sys.executable, "-m", "eco2"]
+LAB = [sys.executable, "-m", "eco2", "lab"]
 GROWTH = "test_growth.py"
 """This file starts with one broker and leaves three."""
 ALERTING = "test_alerting.py"
@@ -33,4 +33,4 @@ def settings_for(stack: str, files: Collection[str], is_high: bool) -> dict[str,
 
 
 def run_lab(*words: str) -> None:
-    subprocess.run([sys.executable, "-m", "eco2", *words], cwd=ROOT, check=True)
+    subprocess.run([sys.executable, "-m", "eco2", "lab", *words], cwd=ROOT, check=True)

@@ -38,7 +38,9 @@ _RESTLESS = {"events", "events.events.k8s.io", "leases.coordination.k8s.io", "co
 
 
 def run_lab(*words: str) -> str:
-    done = subprocess.run([sys.executable, "-m", "eco2", *words], cwd=ROOT, capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        [sys.executable, "-m", "eco2", "lab", *words], cwd=ROOT, capture_output=True, text=True, check=False
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 

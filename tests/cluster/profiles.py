@@ -11,7 +11,7 @@ PROFILES = {"dev": ("--stack=dev",), "prod": ("--stack=prod",), "ha": ("--stack=
 SETUP_OPERATOR = {"topologyOperatorImage": TOPOLOGY_OPERATOR_NEXT, "topologyOperatorVersion": NEWEST_TOPOLOGY_OPERATOR}
 """The settings of the topology operator that `eco2 setup` chooses."""
 PROD_OPTIONS = ("--stack=prod", *(f"--set={key}={value}" for key, value in SETUP_OPERATOR.items()))
-"""The options of `eco2 up` that keep prod on that operator."""
+"""The options of `eco2 lab up` that keep prod on that operator."""
 
 
 def profiles_of(item: pytest.Item) -> list[str]:

@@ -29,7 +29,7 @@ _COUNTS = {
 def install_autoscalers(**settings: str) -> None:
     """Installs the add-ons that these settings need, without changing the lab's stack."""
     asking = (*PROD_OPTIONS, "--no-deploy", *(f"--set={key}={value}" for key, value in settings.items()))
-    subprocess.run([sys.executable, "-m", "eco2", "up", *asking], cwd=ROOT, check=True)
+    subprocess.run([sys.executable, "-m", "eco2", "lab", "up", *asking], cwd=ROOT, check=True)
 
 
 @dataclass(frozen=True)

@@ -28,7 +28,7 @@ class Shop:
 
     package: UvTool
     output: str = ""
-    """The output of the last ``eco2 up``."""
+    """The output of the last ``eco2 lab up``."""
 
     @property
     def folder(self) -> Path:
@@ -42,7 +42,7 @@ class Shop:
         return self.package.run_shell(command, "shop").stdout
 
     def up(self, *options: str) -> None:
-        self.output = self.run_shell(" ".join(["eco2 up", *options]))
+        self.output = self.run_shell(" ".join(["eco2 lab up", *options]))
 
     def edit(self, file: str, change: Callable[[str], str]) -> None:
         path = self.folder / file

@@ -40,7 +40,7 @@ WORKER = ("deployment/shop-worker-default", "--namespace=shop")
 def app(tmp_path: Path) -> Iterator[App]:
     """Deploys the app in a new lab, which replaces the lab of the other tests."""
     shop = Shop(UvTool(tmp_path, build_wheel(tmp_path)))
-    shop.package.run_shell("eco2 down && eco2 init shop --example celery")
+    shop.package.run_shell("eco2 lab down && eco2 init shop --example celery")
     shop.edit(PROGRAM, lambda _: WITH_KEY)
     try:
         shop.up()
@@ -48,7 +48,7 @@ def app(tmp_path: Path) -> Iterator[App]:
         app.configure()
         yield app
     finally:
-        shop.package.run_shell("eco2 down")
+        shop.package.run_shell("eco2 lab down")
 
 
 def digest_secrets(shop: Shop) -> dict[str, str]:

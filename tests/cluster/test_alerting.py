@@ -126,8 +126,8 @@ def test_alertmanager_deduplicates_and_survives_node_failure(
     assert not receiver.webhooks("HalfGone", "firing")
     node = node_with_both(lab.shell)
     with lab.healthy_afterwards():
-        lab.shell(sys.executable, "-m", "eco2", "node", "kill", node)
+        lab.shell(sys.executable, "-m", "eco2", "lab", "node", "kill", node)
         try:
             wait_for("the message of the loss", lambda: receiver.webhooks("HalfGone", "firing"), MESSAGE_SECONDS)
         finally:
-            lab.shell(sys.executable, "-m", "eco2", "node", "start", node)
+            lab.shell(sys.executable, "-m", "eco2", "lab", "node", "start", node)

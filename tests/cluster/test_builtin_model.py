@@ -12,7 +12,7 @@ from tests.common.collector import SETTINGS as TRACING
 
 pytestmark = pytest.mark.long
 
-DOCUMENTED_COMMAND = "python -m eco2 up --set model=builtin"
+DOCUMENTED_COMMAND = "eco2 lab up --set model=builtin"
 MODEL = "builtin-model"
 WORKER = "scan-worker"
 STAND_IN = "[모의 모델]"
@@ -23,7 +23,7 @@ def switch(lab: Lab, command: str) -> None:
     def old_workers_have_ended() -> bool:
         return all("deletionTimestamp" not in pod["metadata"] for pod in lab.shell.list_all_pods("scan", WORKER))
 
-    run_lab(*command.split()[3:], *(f"--set={key}={value}" for key, value in TRACING.items()))
+    run_lab(*command.split()[2:], *(f"--set={key}={value}" for key, value in TRACING.items()))
     wait_for("the end of the old workers", old_workers_have_ended, 120)
     lab.wait_until_healthy()
 
@@ -52,6 +52,6 @@ def test_builtin_model_serves_only_workers_and_exports_metrics(
         assert clients_of_the_model(shell) == {f"scan/{WORKER}"}
         wait_for("Prometheus to count the photo", lambda: prometheus.values(RECOGNISED), 300, every_seconds=2)
     finally:
-        switch(lab, "python -m eco2 up")
+        switch(lab, "eco2 lab up")
     assert STAND_IN in result_for_a_can(scans)["answer"]
     assert not shell.list_pods("scan", MODEL)

@@ -22,7 +22,7 @@ from tests.common.sources import TEMPLATE
 
 pytestmark = pytest.mark.long
 
-LAB = [sys.executable, "-m", "eco2"]
+ECO2 = [sys.executable, "-m", "eco2"]
 START_SECONDS = 240
 OWNER = "has-a-backup"
 
@@ -38,11 +38,11 @@ def passwords(shell: Shell) -> dict[str, str]:
 def rendered(stack: str, config: Path, out: Path, *settings: str) -> Path:
     options = [
         f"--stack={stack}",
-        f"--stack-file={config}",
+        f"--config-file={config}",
         f"--out={out}",
         *(f"--set={setting}" for setting in settings),
     ]
-    subprocess.run([*LAB, "render", *options], cwd=ROOT, check=True)
+    subprocess.run([*ECO2, "render", *options], cwd=ROOT, check=True)
     return out
 
 

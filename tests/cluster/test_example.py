@@ -79,13 +79,13 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
     """Deploys the example in a new lab, which replaces the lab of the other tests."""
     base_dir = tmp_path_factory.mktemp("package")
     shop = Shop(UvTool(base_dir, build_wheel(base_dir)))
-    shop.package.run_shell("eco2 down")
+    shop.package.run_shell("eco2 lab down")
     shop.package.run_shell("eco2 init shop --example celery")
     try:
         shop.up()
         yield shop
     finally:
-        shop.package.run_shell("eco2 down")
+        shop.package.run_shell("eco2 lab down")
 
 
 def test_commands_printed_by_up_exercise_celery_features(shop: Shop) -> None:
@@ -94,7 +94,7 @@ def test_commands_printed_by_up_exercise_celery_features(shop: Shop) -> None:
 
 @pytest.mark.parametrize("command", [INSPECT, LAUNCHED], ids=["celery", "launcher"])
 def test_every_worker_answers_celery_inspect(shop: Shop, command: str) -> None:
-    output = shop.run_shell(f'eval "$(eco2 env)" && {command} --timeout=3')
+    output = shop.run_shell(f'eval "$(eco2 lab env)" && {command} --timeout=3')
     names = [pod["metadata"]["name"] for part in ("default", "reports") for pod in shop.workers(part)]
     assert len(names) == 3
     assert all(f"celery@{name}: OK" in output for name in names), output

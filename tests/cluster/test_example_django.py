@@ -103,7 +103,7 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
     """Deploys the example in a new lab, which replaces the lab of the other tests."""
     base_dir = tmp_path_factory.mktemp("package")
     shop = Shop(UvTool(base_dir, build_wheel(base_dir)))
-    shop.package.run_shell("eco2 down")
+    shop.package.run_shell("eco2 lab down")
     shop.package.run_shell("eco2 init shop --example django")
     (shop.folder / "reports/strict_migrate.py").write_text(STRICT_MIGRATE)
     edit_program(shop, FIRST_PARTS)
@@ -111,7 +111,7 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
         shop.up()
         yield shop
     finally:
-        shop.package.run_shell("eco2 down")
+        shop.package.run_shell("eco2 lab down")
 
 
 def edit_program(shop: Shop, replacements: dict[str, str]) -> None:
@@ -353,7 +353,7 @@ def test_good_release_bad_release_and_rollback_lose_no_request_or_task(shop: Sho
         good = pods(shop)
         release_crashing_worker(shop)
         assert "Migrations are not undone" in shop.run_shell("eco2 rollback")
-        shop.run_shell("eco2 status")
+        shop.run_shell("eco2 lab status")
     assert (title(shop), pods(shop)) == ("Second version", good)
     assert sql(shop, "SELECT count(lines) FROM reports_report") == "0"
 
@@ -383,7 +383,7 @@ def test_failed_migration_stops_update_and_old_version_serves(shop: Shop) -> Non
     (shop.folder / BROKEN_FILE).write_text(BROKEN)
     shop.edit(PAGE, lambda text: text.replace("Second version", "Third version"))
     with assert_nothing_lost(shop):
-        output = run_failing(shop, "eco2 up")
+        output = run_failing(shop, "eco2 lab up")
     assert CAUSE in output, output
     assert (title(shop), pods(shop)) == ("Second version", before)
     result = doctor(shop)

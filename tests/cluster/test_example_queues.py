@@ -17,7 +17,7 @@ pytestmark = pytest.mark.long
 
 GUIDE = (ROOT / "docs" / "how-to" / "queues.md").read_text()
 PROGRAM = "stacks/__main__.py"
-ENVIRONMENT = 'eval "$(eco2 env)"'
+ENVIRONMENT = 'eval "$(eco2 lab env)"'
 SECTIONS = ("vhosts", "exchanges", "queues", "bindings", "policies")
 ATTEMPT = """
 import logging, sys, warnings
@@ -37,13 +37,13 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
     """Deploys the example in a new lab, which replaces the lab of the other tests."""
     base_dir = tmp_path_factory.mktemp("package")
     shop = Shop(UvTool(base_dir, build_wheel(base_dir)))
-    shop.package.run_shell("eco2 down")
+    shop.package.run_shell("eco2 lab down")
     shop.package.run_shell("eco2 init shop --example queues")
     try:
         shop.up()
         yield shop
     finally:
-        shop.package.run_shell("eco2 down")
+        shop.package.run_shell("eco2 lab down")
 
 
 @pytest.fixture

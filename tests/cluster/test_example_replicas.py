@@ -28,7 +28,7 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
     """Deploys the example in a new lab, which replaces the lab of the other tests."""
     base_dir = tmp_path_factory.mktemp("package")
     shop = Shop(UvTool(base_dir, build_wheel(base_dir)))
-    shop.package.run_shell("eco2 down")
+    shop.package.run_shell("eco2 lab down")
     shop.package.run_shell("eco2 init shop --example celery")
     replace(shop, PROGRAM, "from eco2 import ", "from eco2 import PostgreSQL, ")
     replace(shop, PROGRAM, "beat=Beat(),", f"beat=Beat(), {DATABASE}")
@@ -38,7 +38,7 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
         shop.up("--stack prod")
         yield shop
     finally:
-        shop.package.run_shell("eco2 down")
+        shop.package.run_shell("eco2 lab down")
 
 
 def replace(shop: Shop, file: str, old: str, new: str) -> None:
@@ -108,7 +108,7 @@ def test_more_replicas_keep_the_volumes_and_their_data(shop: Shop) -> None:
 
 
 def test_new_stack_is_replicated(shop: Shop) -> None:
-    shop.run_shell("eco2 down")
+    shop.run_shell("eco2 lab down")
     shop.up("--stack prod")
     assert_is_replicated(shop)
     shop.run_shell("eco2 doctor --stack prod")

@@ -65,7 +65,7 @@ def keda(shell: Shell) -> None:
 
 
 def build_and_load_image(folder: Path) -> str:
-    """Builds the project's image and loads it onto the nodes, as ``eco2 up`` does in a project's own lab."""
+    """Builds the project's image and loads it onto the nodes, as ``eco2 lab up`` does in a project's own lab."""
     checkout = Checkout.locate_current()
     with (
         build_tools_in_background(checkout) as tools,

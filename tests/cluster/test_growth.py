@@ -30,7 +30,7 @@ def test_scaling_to_three_brokers_keeps_messages(broker: Broker, lab: Lab, docs_
         broker.publish(topology.DLX.name, QUEUE, body)
     assert [queue["node"] for queue in broker.list_in_vhost("queues") if queue["name"] == QUEUE] == [node(0)]
 
-    subprocess.run([sys.executable, "-m", "eco2", "up", *PROD_OPTIONS], cwd=ROOT, check=True)
+    subprocess.run([sys.executable, "-m", "eco2", "lab", "up", *PROD_OPTIONS], cwd=ROOT, check=True)
 
     # Continuous membership reconciliation runs once a minute.
     lab.wait_until_healthy()

@@ -24,7 +24,7 @@ from tests.common.rewards import CAN, assert_all_granted_once, assert_every_even
 
 pytestmark = pytest.mark.long
 
-DOCUMENTED_COMMAND = "python -m eco2 up --set eventBus=kafka"
+DOCUMENTED_COMMAND = "eco2 lab up --set eventBus=kafka"
 SERVERS = "kafka.kafka.svc:9092"
 PARTS = {
     "kafka-connect": ("events", "app.kubernetes.io/component=kafka-connect"),
@@ -47,11 +47,11 @@ def kafka_enabled(lab: Lab, pytestconfig: pytest.Config) -> Iterator[None]:
     is_prod = pytestconfig.getoption("--high-availability")
     stack = [*PROD_OPTIONS, "--set=highAvailability=true"] if is_prod else traced
     try:
-        run_lab(*DOCUMENTED_COMMAND.split()[3:], *stack)
+        run_lab(*DOCUMENTED_COMMAND.split()[2:], *stack)
         lab.wait_until_healthy()
         yield
     finally:
-        run_lab(*DOCUMENTED_COMMAND.split()[3:], *stack, "--set=unprotect=kafka")
+        run_lab(*DOCUMENTED_COMMAND.split()[2:], *stack, "--set=unprotect=kafka")
         run_lab("up", *stack)
         lab.wait_until_healthy()
 

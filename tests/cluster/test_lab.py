@@ -10,7 +10,7 @@ from lab.clients.shell import Shell
 from tests.common.clients import ROOT
 from tests.common.processes import LAB as LAB_PROCESSES
 
-LAB = [sys.executable, "-m", "eco2"]
+LAB = [sys.executable, "-m", "eco2", "lab"]
 RECORD = Path("/run/eco2-lab")
 
 

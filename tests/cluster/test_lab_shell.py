@@ -1,4 +1,4 @@
-"""Plain Pulumi commands in the shell of `eco2 env`, in a project whose dev stack is set up for another cluster."""
+"""Plain Pulumi commands in the shell of `eco2 lab env`, in a project whose dev stack is set up for another cluster."""
 
 from collections.abc import Iterator
 
@@ -33,21 +33,21 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
     """Deploys the Celery template with a Vhost in a new lab, which replaces the lab of the other tests."""
     base_dir = tmp_path_factory.mktemp("package")
     shop = Shop(UvTool(base_dir, build_wheel(base_dir)))
-    shop.package.run_shell("eco2 down")
+    shop.package.run_shell("eco2 lab down")
     shop.package.run_shell("eco2 init shop --example celery")
     file = shop.folder / "Pulumi.dev.yaml"
     file.write_text(yaml.safe_dump({"config": (yaml.safe_load(file.read_text())["config"] or {}) | OWN_SETTINGS}))
     with (shop.folder / "stacks" / "__main__.py").open("a") as program:
         program.write(ADDITIONS)
     try:
-        shop.run_shell("eco2 up --set workerSurge=false")
+        shop.run_shell("eco2 lab up --set workerSurge=false")
         yield shop
     finally:
-        shop.package.run_shell("eco2 down")
+        shop.package.run_shell("eco2 lab down")
 
 
 def run(shop: Shop, command: str) -> str:
-    return shop.run_shell(f'eval "$(eco2 env)" && {command}')
+    return shop.run_shell(f'eval "$(eco2 lab env)" && {command}')
 
 
 def deploy(shop: Shop, command: str) -> dict:

@@ -59,14 +59,14 @@ def released(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
     """Deploys the release in a new lab, which replaces the lab of the other tests."""
     base_dir = tmp_path_factory.mktemp("package")
     shop = Shop(UvTool(base_dir, build_wheel(base_dir)))
-    shop.package.run_shell("eco2 down && eco2 init shop --example django")
+    shop.package.run_shell("eco2 lab down && eco2 init shop --example django")
     (shop.folder / "config/redirecting.py").write_text("from .settings import *\nSECURE_SSL_REDIRECT = True\n")
     try:
         imports = f"import sys\nsys.path.insert(0, {str(RELEASE.root)!r})\nimport infra as eco2, pulumi"
         deploy(shop, imports, PROGRAM, OLD_ROUTES)
         yield shop
     finally:
-        shop.package.run_shell("eco2 down")
+        shop.package.run_shell("eco2 lab down")
 
 
 @pytest.fixture(scope="module")

@@ -90,7 +90,7 @@ def test_documented_read_only_commands_give_output(docs_reader: DocsReader, plac
         return [output for command in commands if (output := failure(docs_reader, command, placeholders))]
 
     looks = manual.matching(manual.READ_ONLY)
-    at_letters = [command for command in looks if re.search(r"^deadletters |app\.deadletters", command)]
+    at_letters = [command for command in looks if re.search(r"^eco2 dead-letters |app\.deadletters", command)]
     assert len(at_letters) > 5
     groups = [at_letters, *([command] for command in looks if command not in at_letters)]
     with ThreadPoolExecutor(CONCURRENCY) as pool:
@@ -180,8 +180,8 @@ def test_failed_scan_completes_after_dead_letter_retry(
 
     assert placeholders["ID"] in eco2("eco2 dead-letters list --error model_unavailable")
     assert json.loads(eco2("eco2 dead-letters show --task-id ID"))["queue"] == QUEUE
-    assert "would requeue 1 " in eco2("eco2 dead-letters retry --task-id ID")
-    assert "1 letters requeued" in eco2("eco2 dead-letters retry --task-id ID --yes --stack STACK")
+    assert "would retry 1 " in eco2("eco2 dead-letters retry --task-id ID")
+    assert "1 dead letters retried" in eco2("eco2 dead-letters retry --task-id ID --yes --stack STACK")
     assert scans.finish(placeholders["ID"])["status"] == "completed"
 
 
@@ -248,8 +248,8 @@ def test_node_recovers_after_manual_fault(docs_reader: DocsReader, lab: Lab) -> 
         return bool(now["status"] != broker["status"])
 
     with lab.healthy_afterwards():
-        docs_reader("python3 -m eco2 node cut data-1")
-        docs_reader("python3 -m eco2 node heal data-1")
-        docs_reader("python3 -m eco2 node kill data-1")
-        docs_reader("python3 -m eco2 node start data-1")
+        docs_reader("eco2 lab node cut data-1")
+        docs_reader("eco2 lab node heal data-1")
+        docs_reader("eco2 lab node kill data-1")
+        docs_reader("eco2 lab node start data-1")
         wait_for("Kubernetes to know of the broker's end", has_changed, 120)

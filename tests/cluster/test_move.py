@@ -43,7 +43,7 @@ def test_enabling_high_availability_keeps_data(
     locale = database.run_query(shell, LOCALE)
 
     # The lab also loads the images and writes the stack settings that highAvailability needs.
-    lab_up = [sys.executable, "-m", "eco2", "up", *PROD_OPTIONS, *HA_OPTIONS]
+    lab_up = [sys.executable, "-m", "eco2", "lab", "up", *PROD_OPTIONS, *HA_OPTIONS]
     refused = subprocess.run(lab_up, cwd=ROOT, capture_output=True, text=True, check=False)
     assert refused.returncode != 0
     assert "pulumi config set eco2:moveStores forward" in refused.stdout + refused.stderr

@@ -11,7 +11,7 @@ from lab.clients.processes import find_cgroup_processes, kill_processes
 from tests.common.clients import ROOT, Scans, wait_for
 from tests.common.processes import LAB as LAB_PROCESSES
 
-LAB = [sys.executable, "-m", "eco2"]
+LAB = [sys.executable, "-m", "eco2", "lab"]
 INTERRUPTIBLE = ["env", "--default-signal=INT"]
 """A shell's background jobs ignore SIGINT, and their child processes would inherit that."""
 

@@ -45,12 +45,12 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
     """Deploys an app without hostnames in a new lab, which replaces the lab of the other tests."""
     base_dir = tmp_path_factory.mktemp("package")
     shop = Shop(UvTool(base_dir, build_wheel(base_dir)))
-    shop.package.run_shell("eco2 down && eco2 init shop --example django")
+    shop.package.run_shell("eco2 lab down && eco2 init shop --example django")
     try:
         deploy(shop)
         yield shop
     finally:
-        shop.package.run_shell("eco2 down")
+        shop.package.run_shell("eco2 lab down")
 
 
 def deploy(shop: Shop, web: str = "", flower: str = "") -> None:

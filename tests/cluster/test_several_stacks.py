@@ -27,12 +27,12 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
     released = tmp_path_factory.mktemp("release")
     shop = Shop(UvTool(place, build_wheel(place)))
     UvTool(released, build_wheel(released, RELEASES[3].root)).run_shell(f"eco2 init {shop.folder} --example django")
-    shop.package.run_shell("eco2 down")
+    shop.package.run_shell("eco2 lab down")
     try:
         shop.up()
         yield shop
     finally:
-        shop.package.run_shell("eco2 down")
+        shop.package.run_shell("eco2 lab down")
 
 
 @pytest.fixture(scope="module")

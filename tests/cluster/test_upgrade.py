@@ -81,7 +81,7 @@ PRESERVED_KINDS = (
 
 def run_lab(*words: str, **environment: str) -> None:
     """Runs a command of the current lab. Python searches the working directory before PYTHONPATH."""
-    subprocess.run([sys.executable, "-m", "eco2", *words], cwd=ROOT, env=os.environ | environment, check=True)
+    subprocess.run([sys.executable, "-m", "eco2", "lab", *words], cwd=ROOT, env=os.environ | environment, check=True)
 
 
 def load_image(stack: str, name: str, root: Path) -> str:
@@ -261,8 +261,8 @@ def keeps_data_under_load(lab: Lab) -> Iterator[None]:
     assert count_duplicate_rewards(rows) == 0
 
     assert lab.messages_in(DEAD) == len(failed)
-    requeue = ("python", "-m", "app.deadletters", "requeue", f"--queue={DEAD}", "--yes")
-    shell.kubectl("exec", "deployment/reward-worker", "--namespace=scan", "--", *requeue)
+    retry = ("python", "-m", "app.deadletters", "retry", f"--queue={DEAD}", "--yes")
+    shell.kubectl("exec", "deployment/reward-worker", "--namespace=scan", "--", *retry)
     assert {scans.finish(task, SCAN_TIMEOUT_SECONDS)["status"] for task in failed} == {"completed"}
     wait_for("the feature flags of the new series", lambda: not disabled_feature_flags(shell), 120, every_seconds=5)
 

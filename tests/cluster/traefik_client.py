@@ -8,7 +8,7 @@ import httpx
 from lab.kubernetes.traefik import ADDRESS
 
 AUTHORITY = ".lab/pki/web-ca.crt"
-"""The CA of the certificate that ``eco2 up`` issues, relative to the project's folder."""
+"""The CA of the certificate that ``eco2 lab up`` issues, relative to the project's folder."""
 
 
 class _TraefikTransport(httpx.HTTPTransport):

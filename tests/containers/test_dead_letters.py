@@ -205,7 +205,7 @@ def test_unroutable_retry_fails_scan_and_is_dead_lettered(
     assert [(death["exchange"], death["routing-keys"]) for death in shown["headers"]["x-death"]] == [
         (retry_queue, [VISION])
     ]
-    application.exec(REWARDS, *desk, "requeue", queue, "--yes")
+    application.exec(REWARDS, *desk, "retry", queue, "--yes")
     assert scans.finish(task_id)["status"] == "completed"
 
 

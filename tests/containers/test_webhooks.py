@@ -140,14 +140,14 @@ def test_failed_webhook_is_retried(scans: Scans, receiver: Receiver, application
 
 @pytest.mark.long
 @pytest.mark.usefixtures("clean_queues")
-def test_dead_lettered_webhook_can_be_requeued(
+def test_dead_lettered_webhook_can_be_retried(
     scans: Scans, receiver: Receiver, application: Application, broker: Broker
 ) -> None:
     receiver.answers = [410]
     task_id = submit(scans)
     wait_for("the dead letter", lambda: broker.messages(DEAD))
-    tool = ("python", "-m", "app.deadletters", "requeue", f"--task-id={task_id}", "--yes")
-    assert "1 letters requeued" in application.exec(REWARDS, *tool).stdout
+    tool = ("python", "-m", "app.deadletters", "retry", f"--task-id={task_id}", "--yes")
+    assert "1 dead letters retried" in application.exec(REWARDS, *tool).stdout
     wait_for("the webhook", lambda: len(receiver.of(task_id)) == 2)
     assert not broker.messages(DEAD)
 
@@ -175,8 +175,8 @@ def test_erasure_stops_waiting_and_dead_lettered_webhooks(
 
     after_return = submit(scans, user)
     wait_for("the other webhooks", lambda: receiver.of(others) and receiver.of(after_return))
-    tool = ("python", "-m", "app.deadletters", "requeue", f"--task-id={dead[:8]}", "--yes")
-    assert "1 letters requeued" in application.exec(REWARDS, *tool).stdout
+    tool = ("python", "-m", "app.deadletters", "retry", f"--task-id={dead[:8]}", "--yes")
+    assert "1 dead letters retried" in application.exec(REWARDS, *tool).stdout
     wait_for("the dead letter to be dropped", lambda: count_dropped(application) == dropped + 2)
     assert (len(receiver.of(dead)), receiver.of(waiting), broker.messages(DEAD)) == (1, [], [])
 

@@ -339,7 +339,9 @@ def test_dir_lists_the_components(package: Package, python: Path) -> None:
 
 @pytest.mark.long
 def test_chaos_command_accepts_options(package: Package) -> None:
-    assert "no such fault: none; choose from redis-" in package.run_shell("eco2 chaos --only none", check=False).stderr
+    assert (
+        "no such fault: none; choose from redis-" in package.run_shell("eco2 lab chaos --only none", check=False).stderr
+    )
 
 
 def test_new_projects_import_only_eco2(package: Package, python: Path, tmp_path: Path) -> None:

@@ -45,7 +45,7 @@ def ha_tree(tmp_path_factory: pytest.TempPathFactory) -> Path:
     file = folder / "Pulumi.prod.yaml"
     out = folder / "prod"
     file.write_text(yaml.safe_dump({"config": read_template("prod") | SETTINGS}))
-    command = [sys.executable, "-m", "eco2", "render", "--stack=prod", f"--stack-file={file}", f"--out={out}"]
+    command = [sys.executable, "-m", "eco2", "render", "--stack=prod", f"--config-file={file}", f"--out={out}"]
     command += [f"--set={setting}" for setting in newest_versions()]
     result = subprocess.run(command, cwd=get_pristine_checkout(), capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stdout + result.stderr
