@@ -215,6 +215,8 @@ services:
       - ./compose/enabled_plugins:/sources/enabled_plugins:ro,z
       - ./compose/redis.sh:/sources/redis.sh:ro,z
       - ./infra/library/stores/redis-start.sh:/sources/redis-start.sh:ro,z
+      - ./infra/library/stores/redis-aof.sh:/sources/redis-aof.sh:ro,z
+      - ./infra/library/stores/redis-aof-end.awk:/sources/redis-aof-end.awk:ro,z
       - ./infra/library/stores/redis-rewrite.sh:/sources/redis-rewrite.sh:ro,z
       - ./lab/model:/sources/model:ro,z
 

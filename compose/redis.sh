@@ -18,7 +18,8 @@ server=$!
 # The volume may rest for weeks after a stop, so it must not keep deleted photos.
 # The rewrite must end within Redis' stop_grace_period in compose.yaml.
 stop() {
-    timeout 80 sh /etc/eco2/redis-rewrite.sh ||
+    # A Redis that waits with damaged files cannot rewrite them.
+    [ -e /dev/shm/redis-damage ] || timeout 80 sh /etc/eco2/redis-rewrite.sh ||
         echo 'Cannot rewrite the append-only file, so deleted data stays on the volume until the next start.'
     kill $server
     wait $server

@@ -68,10 +68,13 @@ class RedisSettings(Component, redis.RedisSettings):
                 f"redisMaxMemory ({self.max_memory}) must be at most three quarters of redisResources.memoryLimit "
                 f"({self.memory_limit}): Redis forks to rewrite its file, and would run out of memory."
             )
-        if amount(self.storage) < 2 * held:
+        if amount(self.storage) < redis.VOLUME_FACTOR * held:
+            fitting = int(amount(self.storage) / redis.VOLUME_FACTOR / 2**20)
             raise SettingsError(
-                f"redisStorage ({self.storage}) must be twice redisMaxMemory ({self.max_memory}) or more: while the "
-                "append-only file is rewritten, two copies of it exist."
+                f"redisStorage ({self.storage}) must be at least {redis.VOLUME_FACTOR} times redisMaxMemory "
+                f"({self.max_memory}), or Redis cannot rewrite its files. Raise redisStorage to "
+                f"{redis.format_min_storage(held)} if its StorageClass allows volume expansion, or lower "
+                f"redisMaxMemory to {fitting}Mi. Both keep the volumes."
             )
 
 

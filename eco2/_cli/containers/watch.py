@@ -24,6 +24,8 @@ _FORMAT = (
 )
 _UNUSABLE_SERVER = re.compile(r'"detail": ?"(rabbitmq|redis|postgres|kafka)\b', re.IGNORECASE)
 """If a service cannot use a server, the detail of its readiness response begins with that server's name."""
+_REDIS_DAMAGE = "/dev/shm/redis-damage"  # noqa: S108
+"""redis-aof.sh writes the cause and the choices to this file."""
 
 
 class _ContainerState(NamedTuple):
@@ -79,6 +81,7 @@ class FailureWatcher:
         with run_in_background(self._compose, arguments, output, errors) as child:
             while not exits_soon(child):
                 self._raise_if_failing()
+                self._raise_if_redis_is_damaged()
                 if time.monotonic() > deadline:
                     raise CliError(f"the application did not start within {_WAIT_SECONDS} s")
         return child.returncode == 0
@@ -101,6 +104,19 @@ class FailureWatcher:
         ]
         if failing:
             raise CliError(f"the application did not start, because these keep failing: {', '.join(sorted(failing))}")
+
+    def _raise_if_redis_is_damaged(self) -> None:
+        """Raises ``CliError`` if Redis cannot load its files. Its container keeps running, and waits for a decision."""
+        for container in (container for container, state in self._latest.items() if state.service == "redis"):
+            try:
+                damage = self._compose.run_engine("exec", container, "cat", _REDIS_DAMAGE)
+            except CommandError:
+                continue
+            prefix = "eco2" if self._compose.checkout.called_in else "python3 -m eco2"
+            raise CliError(
+                f"the application did not start, because Redis' files are damaged:\n{last_lines(damage)}\n"
+                f"To run a command in that container, put `{prefix} compose exec redis` before it."
+            )
 
     def _poll_containers(self) -> None:
         before = self._latest

@@ -17,6 +17,7 @@ from .per_component import ComponentMonitoring
 from .queries import build_job_selector
 from .queues import WatchedQueues, Wording, build_gauge_query
 from .rules import Alert, critical, warning
+from .stores import build_rewrite_alert
 from .targets import Target, build_job_relabeling, declare_service, endpoint
 from .tasks import build_task_alert, build_task_panels
 
@@ -92,6 +93,7 @@ def _build_result_alerts(job: str) -> Iterator[Alert]:
         summary="Results take {{ $value | humanizePercentage }} of Redis' memory",
         description="A full Redis refuses new results.",
     )
+    yield build_rewrite_alert(job)
 
 
 def _build_memory_queries(job: str) -> tuple[str, str]:

@@ -1,9 +1,9 @@
-"""The monitors and alerts of replicated stores: Redis with Sentinel, and PostgreSQL with CloudNativePG.
+"""The monitors and alerts of Redis, and of PostgreSQL with CloudNativePG.
 
 A pod that Prometheus cannot reach counts as down.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 import pulumi
 
@@ -20,15 +20,30 @@ POSTGRES_METRICS_PORT = 9187
 
 
 def monitor_redis(
-    name: str, *, servers: Pods, sentinels: Pods, pods: int, cluster: Cluster, opts: pulumi.ResourceOptions
+    name: str,
+    *,
+    servers: Pods,
+    sentinels: Pods | None,
+    pods: int,
+    cluster: Cluster,
+    opts: pulumi.ResourceOptions,
+    with_rewrites: bool = False,
 ) -> None:
-    """Monitors ``pods`` servers and as many Sentinels. Declares nothing in a cluster without Prometheus."""
+    """Monitors a single server, or ``pods`` servers and as many Sentinels. Declares nothing without Prometheus.
+
+    ``with_rewrites`` adds the alert for failing rewrites, which a Celery app has among its own alerts.
+    """
     if not cluster.prometheus_namespace:
         return
     watch = ComponentMonitoring(name, "redis", servers.namespace, cluster, opts)
     server_job = _declare_service_monitor(watch, "servers", dict(servers.labels), METRICS.name)
-    sentinel_job = _declare_service_monitor(watch, "sentinels", dict(sentinels.labels), METRICS.name)
-    watch.declare_alerts(derive(build_redis_alerts, server_job, sentinel_job, pods))
+    alerts: list[pulumi.Input[Iterable[Alert]]] = []
+    if sentinels is not None:
+        sentinel_job = _declare_service_monitor(watch, "sentinels", dict(sentinels.labels), METRICS.name)
+        alerts.append(derive(build_redis_alerts, server_job, sentinel_job, pods))
+    if with_rewrites:
+        alerts.append(derive(lambda job: [build_rewrite_alert(job)], server_job))
+    watch.declare_alerts(*alerts)
 
 
 def monitor_postgres(
@@ -72,6 +87,18 @@ def _declare_service_monitor(
 
 def _count_or_zero(series: str) -> str:
     return f"(count({series}) or vector(0))"
+
+
+def build_rewrite_alert(servers: str, *matchers: str) -> Alert:
+    status = build_job_selector("redis_aof_last_bgrewrite_status", servers, *matchers)
+    return critical(
+        name="RedisRewriteFails",
+        # Redis exits when its volume is full, and reports success after each restart until a rewrite fails again.
+        expr=f"min_over_time({status}[5m]) == 0",
+        lasting="10m",
+        summary="{{ $labels.pod }} cannot rewrite Redis' append-only file",
+        description="Deleted data stays on the volume, and Redis stops when the volume is full.",
+    )
 
 
 def build_redis_alerts(servers: str, sentinels: str, pods: int, *matchers: str) -> Iterator[Alert]:

@@ -33,7 +33,8 @@ class Redis(Store):
     """Runs a persistent Redis in its own namespace, with default-deny NetworkPolicies.
 
     The component is ready when every server is ready. Clients must depend on it. Redis never evicts keys, so give cache
-    entries a timeout. See docs/explanation/failover.md for the failures that it survives.
+    entries a timeout. See docs/explanation/failover.md for the failures that it survives. It has alerts
+    if the cluster has a Prometheus.
 
     In the ``uses`` argument of ``CeleryApp``, it provides the URL ``redis://:{password}@{host}:{port}/0``. With
     ``high_availability``, there is no single URL: use ``format`` instead.
@@ -78,8 +79,8 @@ class Redis(Store):
             password: At least 16 characters from ``A-Z a-z 0-9 . _ ~ + / = -``. ``None`` generates one and stores it in
                 the Secret ``NAME-password``.
             clients: The namespaces whose pods may connect, in addition to the apps that list this Redis in ``uses``.
-            high_availability: Runs three servers and three Sentinels on three nodes, with alerts if the cluster has a
-                Prometheus. Turning it on or off keeps the data. The volumes then contain the password.
+            high_availability: Runs three servers and three Sentinels on three nodes. Turning it on or off keeps the
+                data. The volumes then contain the password.
             cluster: The Kubernetes cluster: its StorageClass, nodes, DNS, Prometheus and images. ``None`` uses the
                 stack's settings.
             namespace: The namespace of the servers. It defaults to ``name``.
@@ -134,8 +135,15 @@ class Redis(Store):
         if high_availability:
             self.server_ports = {servers: self.port, sentinels: replicated.SENTINEL_PORT}
             self.template_fields = {"sentinels": derive(",".join, self.sentinels), "primary_name": self.primary_name}
-            after = self._child_options(*namespaces)
-            monitor_redis(name, servers=servers, sentinels=sentinels, pods=replicated.PODS, cluster=cluster, opts=after)
+        monitor_redis(
+            name,
+            servers=servers,
+            sentinels=sentinels if high_availability else None,
+            pods=replicated.PODS,
+            cluster=cluster,
+            opts=self._child_options(*namespaces),
+            with_rewrites=True,
+        )
         self.register_outputs({"host": self.host})
 
     def as_env_variable(self) -> Variable:
@@ -177,10 +185,10 @@ def _check_sizes(memory: str, storage: str) -> None:
     limit = quantity("memory", memory)
     if limit < quantity("memory", _MIN_MEMORY):
         raise SettingsError(f"memory must be {_MIN_MEMORY} or more (got {memory}).")
-    if quantity("storage", storage) < 2 * limit:
+    if quantity("storage", storage) < redis.VOLUME_FACTOR * limit / 2:
         raise SettingsError(
-            f"storage ({storage}) must be twice memory ({memory}) or more: a server keeps up to three copies of its "
-            "data while it synchronises."
+            f"storage ({storage}) must be twice memory ({memory}) or more, or Redis cannot rewrite its files. Raise "
+            f"storage to {redis.format_min_storage(limit / 2)}, or lower memory."
         )
 
 

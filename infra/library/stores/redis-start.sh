@@ -1,33 +1,19 @@
 #!/bin/sh
-# Starts redis-server with this script's arguments, once the end of its append-only file in /data can be read.
-# A loss of power can leave zeros or half a command there, and Redis would refuse to start.
+# Starts redis-server with this script's arguments, once it can load its files in /data without losing confirmed writes.
+# If it cannot, the script waits instead of failing, so that a person can run commands in the container.
 # If REWRITE_SECONDS is set, deleted data leaves the server's files at that interval.
 set -eu
+trap 'exit 0' TERM
 
-folder=/data/appendonlydir
-manifest=$folder/appendonly.aof.manifest
+FILES=$(dirname "$0")
 
-# A crash during a rewrite or a synchronisation leaves partial copies of the data.
-rm -f /data/temp-* $folder/temp-*
-
-if [ -s $manifest ]; then
-    # Redis appends to the last file alone. With a manifest of only that one, the check does not read all data.
-    tail -n 1 $manifest >$folder/last.manifest
-    if ! report=$(redis-check-aof $folder/last.manifest); then
-        file=$folder/$(tr ' ' '\n' <$folder/last.manifest | sed -n '/^file$/{n;p;}')
-        whole=$(echo "$report" | sed -n 's/^AOF analyzed: .* ok_up_to=\([0-9]*\),.*/\1/p')
-        if [ -n "$whole" ]; then
-            tail -c "+$((whole + 1))" "$file" >/data/damaged.aof
-            sync /data/damaged.aof
-            truncate --size "$whole" "$file"
-            echo "The end of $file was damaged: $(wc -c </data/damaged.aof) bytes were moved to /data/damaged.aof."
-        fi
-    fi
-    rm $folder/last.manifest
-fi
+until sh "$FILES/redis-aof.sh" check </dev/null; do
+    while [ -e /dev/shm/redis-damage ]; do sleep 1; done
+    sleep 1
+done
 
 if [ -n "${REWRITE_SECONDS-}" ]; then
-    sh "$(dirname "$0")/redis-rewrite.sh" "$REWRITE_SECONDS" &
+    sh "$FILES/redis-rewrite.sh" "$REWRITE_SECONDS" &
 fi
 
 exec redis-server "$@"

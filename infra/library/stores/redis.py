@@ -1,5 +1,6 @@
 """A single Redis pod that persists its data in an append-only file."""
 
+import math
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -20,7 +21,13 @@ CONFIG_DIR = "/etc/redis"
 SECRET_DIR = "/run/secrets/redis"
 INCLUDE_KEY = "auth.conf"
 START = Path(__file__).with_name("redis-start.sh")
-REWRITE = Path(__file__).with_name("redis-rewrite.sh")
+_SHARED_SCRIPTS = ("redis-aof.sh", "redis-aof-end.awk", "redis-rewrite.sh")
+DAMAGE_FILE = "/dev/shm/redis-damage"  # noqa: S108
+"""This file has the reason while a server waits because it cannot load its data."""
+VOLUME_FACTOR = 4
+"""The volume's size, as a multiple of the data's. The append-only files grow to twice the data, a rewrite adds a third
+copy, and the fourth is for a replica's dump or the writes during the rewrite.
+"""
 _REWRITE_BYTES = 256 * 2**20
 """Redis loads a file of this size in about a second at startup, even if it contains only small writes."""
 
@@ -29,7 +36,7 @@ _REWRITE_BYTES = 256 * 2**20
 class RedisSettings(Resources):
     password: pulumi.Output[str]
     storage: pulumi.Input[str]
-    """The size of its volume: twice ``max_memory`` or more."""
+    """The size of its volume: at least four times ``max_memory``."""
     max_memory: pulumi.Input[str]
     """The maximum size of the data: at most three quarters of ``memory_limit``."""
 
@@ -78,7 +85,7 @@ def server(args: RedisArgs, name: str = COMPONENT) -> Server:
         files={
             "redis.conf": redis_config(args.settings),
             "start.sh": START.read_text(),
-            REWRITE.name: REWRITE.read_text(),
+            **read_shared_scripts(),
         },
         password=password,
         # Clients read the first key. The server includes the second as a file, which keeps it out of its arguments.
@@ -87,6 +94,16 @@ def server(args: RedisArgs, name: str = COMPONENT) -> Server:
         grace_seconds=30,
         containers=[container(args), metrics(args, name)],
     )
+
+
+def read_shared_scripts() -> dict[str, str]:
+    """Returns the scripts that both a single and a replicated server use, keyed by file name."""
+    return {name: START.with_name(name).read_text() for name in _SHARED_SCRIPTS}
+
+
+def format_min_storage(max_memory: float) -> str:
+    """Returns the smallest volume size for so many bytes of data."""
+    return f"{math.ceil(VOLUME_FACTOR * max_memory / 2**20)}Mi"
 
 
 def redis_config(redis: RedisSettings) -> pulumi.Input[str]:
@@ -138,10 +155,10 @@ def container(args: RedisArgs) -> core.ContainerArgs:
         ports=[core.ContainerPortArgs(name="redis", container_port=PORT)],
         resources=requirements(args.settings),
         security_context=container_context(),
-        startup_probe=by_script(ANSWERS, every=2, failures=150),
+        startup_probe=by_script(ANSWERS_OR_WAITS, every=2, failures=150),
         # No other pod can take over, and a restart reloads all data. Both probes therefore wait for five minutes.
         readiness_probe=by_script(ANSWERS, every=10, failures=30),
-        liveness_probe=by_script(ANSWERS, every=20, failures=15),
+        liveness_probe=by_script(ANSWERS_OR_WAITS, every=20, failures=15),
         volume_mounts=[
             core.VolumeMountArgs(name="data", mount_path=DATA_DIR),
             core.VolumeMountArgs(name="config", mount_path=CONFIG_DIR, read_only=True),
@@ -166,3 +183,5 @@ ANSWERS = f"read -r REDISCLI_AUTH <{SECRET_DIR}/{PASSWORD_KEY}; export REDISCLI_
 
 The script starts no child process, which would outlive a probe that times out and keep its connection.
 """
+ANSWERS_OR_WAITS = f"[ ! -e {DAMAGE_FILE} ] || exit 0; {ANSWERS}"
+"""A container with damaged files must keep running, so that a person can repair them in it."""

@@ -26,7 +26,6 @@ from ..kubernetes.resources import Resources, amount, requirements
 from . import redis
 from .redis import CONFIG_DIR, PORT, Redis, RedisArgs
 from .store import (
-    DATA_DIR,
     Server,
     declare_stateful_set,
     pod_spec,
@@ -83,8 +82,7 @@ def files(max_memory: pulumi.Input[str]) -> dict[str, pulumi.Input[str]]:
     """Returns the configuration and scripts of servers and Sentinels, keyed by file name."""
     return {
         "redis.conf": derive(_build_config, max_memory),
-        "start.sh": redis.START.read_text().replace(f"{DATA_DIR}/appendonlydir", f"{DATA_DIR}/{_AOF_FOLDER}"),
-        redis.REWRITE.name: redis.REWRITE.read_text(),
+        **redis.read_shared_scripts(),
         **{script.name: script.read_text() for script in sorted(_SCRIPTS.glob("*.sh"))},
     }
 

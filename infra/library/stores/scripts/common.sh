@@ -55,11 +55,17 @@ is_primary() { [ "$(ask "$1" info replication | field role)" = master ]; }
 # A Redis that runs by itself, as the first server does until it restarts as one of the group.
 is_single() { [ "$(ask "$1" config get min-replicas-to-write | value min-replicas-to-write)" = 0 ]; }
 
-# Replaces a file by the standard input, whole or not at all.
+# Replaces a file by the standard input, whole or not at all. On a full volume, it overwrites the file's only block.
 store() {
-    cat >"$1.new"
-    sync "$1.new"
-    mv "$1.new" "$1"
+    local text
+    text=$(cat && echo .)
+    text=${text%.}
+    if printf %s "$text" 2>/dev/null >"$1.new" && sync "$1.new"; then
+        mv "$1.new" "$1"
+    else
+        rm -f "$1.new"
+        printf %s "$text" 1<>"$1" && truncate -s "$(printf %s "$text" | wc -c)" "$1" && sync "$1"
+    fi
 }
 
 # Sentinel stalls while a name does not resolve, so it is given addresses only.

@@ -1,5 +1,5 @@
 #!/bin/sh
-# A server whose role the Sentinels decide: server.sh start | alive | ready | stop | take-over.
+# A server whose role the Sentinels decide: server.sh start | alive | ready | stop | take-over | cut | discard.
 # common.sh describes the environment.
 . "$(dirname "$0")/common.sh"
 
@@ -8,6 +8,10 @@ CONFIG=/data/redis.conf
 AOF=/data/replicated
 SINGLE_AOF=/data/appendonlydir
 WAITING=/data/waiting
+# redis-aof.sh writes this file while the data cannot be loaded.
+DAMAGE=/dev/shm/redis-damage
+# This file exists from the deletion of damaged data until the primary's data are on the volume.
+INCOMPLETE=/data/incomplete
 PORT=$(nth "$PLACE" $SERVERS | sed 's/.*://')
 HERE=127.0.0.1:$PORT
 LAST_PLACE=2
@@ -18,7 +22,15 @@ own_address() { nth "$PLACE" $servers; }
 other_servers() { printf '%s\n' $servers | grep -vxF "$(own_address)"; }
 has_data() { [ -s $AOF/appendonly.aof.manifest ]; }
 was_primary() { [ -e $CONFIG ] && ! grep -q '^replicaof ' $CONFIG; }
+is_damaged() { [ -e $DAMAGE ]; }
 is_synchronised() { [ "$(ask "$HERE" info replication | field master_link_status)" = up ]; }
+
+# The start replaces these lines before Redis reads them.
+record_as_primary() { echo "# primary" | store $CONFIG; }
+record_as_replica() { echo "replicaof unknown" | store $CONFIG; }
+
+is_serving_primary() { is_primary "$1" && [ "$(ask "$1" ping)" = PONG ]; }
+run_aof_script() { AOF=$AOF REPAIR=$0 sh "$FILES/redis-aof.sh" "$1"; }
 
 ask_sentinels() {
     local one
@@ -62,16 +74,23 @@ successor_is_possible() {
 # since these data may be behind those of another server.
 claim_volume() {
     if [ -d $SINGLE_AOF ]; then
-        store $CONFIG </dev/null
+        record_as_primary
         if [ -L $SINGLE_AOF ]; then rm $SINGLE_AOF; else mv -T $SINGLE_AOF $AOF; fi
     fi
-    echo "This volume belongs to a replicated Redis. See docs/how-to/high-availability.md." | store $SINGLE_AOF
+    # On a full volume, the file stays empty.
+    echo "This volume belongs to a replicated Redis. See docs/how-to/high-availability.md." | store $SINGLE_AOF ||
+        [ -f $SINGLE_AOF ]
 }
 
 release_volume() { ln -sfn "${AOF##*/}" $SINGLE_AOF; }
 
 may_lead() {
     local one
+    if is_damaged; then
+        say "The Sentinels name this server, but it cannot load its files. Waiting for a replica to take over." \
+            "If none does, run 'sh $0 take-over' in a replica's container."
+        return 1
+    fi
     for one in $(other_servers); do
         if is_primary "$one"; then
             say "The Sentinels name this server, but $one is a primary. Waiting for them to decide."
@@ -93,16 +112,25 @@ may_lead() {
 }
 
 may_follow() {
-    if has_data && ! group_had_replicas && ! ask "$primary" info keyspace | grep -q '^db'; then
+    if is_damaged && ! is_serving_primary "$primary"; then
+        say "This server cannot load its files. Waiting for the primary, to copy its data."
+        return 1
+    fi
+    if { has_data || is_damaged; } && ! group_had_replicas && ! ask "$primary" info keyspace | grep -q '^db'; then
         say "This volume has data, and the primary of the new group shows none. Waiting, so as not to erase them."
         return 1
     fi
 }
 
 await_role() {
+    local is_loadable=
     while :; do
+        # The files are checked at first, and again after a person has repaired them.
+        if [ -z "$is_loadable" ] && ! is_damaged && run_aof_script check; then is_loadable=yes; fi
         primary=$(named_primary)
-        if [ -z "$primary" ]; then
+        if [ -z "$is_loadable" ] && ! is_damaged; then
+            say "The files have not been checked yet."
+        elif [ -z "$primary" ]; then
             say "Waiting for $QUORUM Sentinels to name the same primary."
         elif [ "$primary" = "$(own_address)" ]; then
             may_lead && return
@@ -139,11 +167,19 @@ become_candidate() {
         ask "$followed" config get min-replicas-to-write | grep -qx 1 && break
     done
     until [ "$(ask "$HERE" config set replica-priority 100)" = OK ]; do sleep 1; done
-    rm -f /data/dump.rdb
+    rm -f /data/dump.rdb $INCOMPLETE
+}
+
+# The volume must already be recorded as a replica's, or a restart could make this server an empty primary.
+discard_damaged_data() {
+    say "Copying the data from the primary $primary again."
+    store $INCOMPLETE </dev/null
+    run_aof_script discard
 }
 
 start() {
     touch $WAITING
+    rm -f $DAMAGE
     claim_volume
     begin
     spread_password
@@ -151,12 +187,15 @@ start() {
     if was_primary; then say "This volume was last used by a primary."; fi
     await_role
     configuration | store $CONFIG
+    if is_damaged; then discard_damaged_data; fi
     become_candidate &
     renew_sentinels_connections "$HERE" &
     expire_old_password "$HERE" &
     rm $WAITING
-    export PORT
-    exec sh "$FILES/start.sh" $CONFIG
+    if [ -n "${REWRITE_SECONDS-}" ]; then
+        PORT=$PORT sh "$FILES/redis-rewrite.sh" "$REWRITE_SECONDS" &
+    fi
+    exec redis-server $CONFIG
 }
 
 # Any answer will do: a server that loads its data or has no primary answers with an error.
@@ -269,11 +308,28 @@ stop() {
     fi
 }
 
+refuse() {
+    echo "$*" >&2
+    exit 1
+}
+
+# After a repair, the replicas may have more data than this server. So it leads only after a take-over.
+repair() {
+    is_damaged || refuse "Nothing was changed, because Redis is not waiting with damaged files."
+    record_as_replica
+    run_aof_script "$1"
+    echo "If no other server has the data, run 'sh $0 take-over' here."
+}
+
 # For a person who has decided that this server's data count, when the primary's are lost.
 take_over() {
     recall
-    if [ -e $WAITING ]; then
-        store $CONFIG </dev/null
+    if is_damaged; then
+        refuse "This server cannot load its files. Choose another server, or see this one's log."
+    elif [ -e $INCOMPLETE ]; then
+        refuse "This server has not copied the primary's data yet. Choose another, or delete $INCOMPLETE to start empty."
+    elif [ -e $WAITING ]; then
+        record_as_primary
     else
         ask "$HERE" config set replica-priority 100 | grep OK
     fi
@@ -282,5 +338,6 @@ take_over() {
 case ${1-} in
 start | alive | ready | stop) "$1" ;;
 take-over) take_over ;;
-*) echo "Usage: server.sh start | alive | ready | stop | take-over" >&2 && exit 2 ;;
+cut | discard) repair "$1" ;;
+*) echo "Usage: server.sh start | alive | ready | stop | take-over | cut | discard" >&2 && exit 2 ;;
 esac
