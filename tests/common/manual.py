@@ -96,6 +96,9 @@ EXEMPT = {
         "only a stack with highAvailability or backups has these; test_backups.py runs them"
     ),
     r"sh /etc/redis/server\.sh ": "it runs in a Redis container; test_redis_roles.py runs it there",
+    r"kubectl -n NAMESPACE exec POD -c redis -- |.* exec redis sh /etc/eco2/redis-aof\.sh ": (
+        "it needs a Redis with a full or damaged volume; test_redis_damage.py runs the scripts in one"
+    ),
     r"pulumi (policy publish|destroy --target)$": "the manual only warns against it",
     r"pulumi refresh$": "it follows the deletion of a whole cluster, with which the lab also deletes its state",
     r"kind (create|delete) cluster$": "kind downloads its node image, and the tests reach no image registry",

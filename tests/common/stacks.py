@@ -178,7 +178,7 @@ def variant() -> Recording:
         rabbitmqNodeDomain="",
         storePriorityClass="ours",
         redisMaxMemory="100Mi",
-        redisStorage="200Mi",
+        redisStorage="400Mi",
         dnsCidrs="169.254.20.10/32",
         dnsPorts="5353",
         kubernetesApiPorts="8443",

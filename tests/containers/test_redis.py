@@ -118,7 +118,7 @@ def test_redis_starts_with_damaged_aof(scans: Scans, photo: Path, application: A
     with application.healthy_afterwards():
         application.exec("redis", "sh", "-ec", damage, begun)
         application.kill("redis")
-        wait_for("the repair", lambda: f"{len(begun) + 600} bytes were moved" in application.logs("redis"))
+        wait_for("the repair", lambda: f"{len(begun) + 600} bytes were cut" in application.logs("redis"))
     assert scans.status(task_id)["status"] == "completed"
 
 

@@ -11,7 +11,7 @@ from tests.common.clients import ROOT, wait_for
 from tests.containers.support.application import WELL_SECONDS, Application
 from tests.containers.support.replicated import SENTINELS, SERVERS, SentinelGroup, compose_service, other_servers
 
-pytestmark = [pytest.mark.rabbitmq, pytest.mark.long]
+pytestmark = pytest.mark.rabbitmq
 
 FIRST, SECOND, THIRD = SERVERS
 ALL = (*SERVERS, *SENTINELS)
@@ -41,6 +41,11 @@ class RedisPods(SentinelGroup):
     def lose_volumes(self, *services: str) -> None:
         for service in services:
             self._sh(service, "rm -rf /data/*")
+
+    def damage(self, *services: str) -> None:
+        """Puts garbage before a command in the last file."""
+        for service in services:
+            self._sh(service, r"printf 'damage*1\r\n$4\r\nPING\r\n' >>$(ls /data/replicated/*.incr.aof | tail -n 1)")
 
     def run(self, service: str, verb: str) -> bool:
         return self.application.exec(service, "sh", "/etc/redis/server.sh", verb, check=False).returncode == 0
@@ -111,6 +116,7 @@ def pods(containers: RedisPods) -> RedisPods:
     return containers
 
 
+@pytest.mark.long
 def test_replicas_wait_for_last_primary_after_full_restart(pods: RedisPods) -> None:
     pods.form_group()
     pods.kill(FIRST)
@@ -128,6 +134,7 @@ def test_replicas_wait_for_last_primary_after_full_restart(pods: RedisPods) -> N
     pods.wait_until_all_have("new")
 
 
+@pytest.mark.long
 def test_empty_primary_waits_for_manual_promotion(pods: RedisPods) -> None:
     pods.form_group()
     pods.kill(*ALL)
@@ -141,6 +148,7 @@ def test_empty_primary_waits_for_manual_promotion(pods: RedisPods) -> None:
     assert pods.primary() == THIRD
 
 
+@pytest.mark.long
 def test_new_and_empty_group_does_not_erase_the_last_volume(pods: RedisPods) -> None:
     pods.form_group()
     pods.kill(*ALL)
@@ -151,6 +159,48 @@ def test_new_and_empty_group_does_not_erase_the_last_volume(pods: RedisPods) -> 
     pods.start(SECOND)
     pods.wait_for_log(SECOND, "so as not to erase them")
     assert pods.redis_cli(FIRST, "set", "key", "new").startswith("NOREPLICAS")
+
+
+def test_damaged_servers_never_lead_and_copy_the_data_again(pods: RedisPods) -> None:
+    pods.form_group()
+    pods.kill(*ALL)
+    pods.damage(FIRST, SECOND)
+
+    pods.start(*ALL)
+    pods.wait_for_log(FIRST, "but it cannot load its files")
+    pods.wait_for_log(SECOND, "Waiting for the primary, to copy its data")
+    assert not pods.run(FIRST, "take-over")
+    assert pods.run(FIRST, "alive")
+    wait_for("the choice to be taken", lambda: pods.run(THIRD, "take-over"))
+    pods.wait_until_all_have("old")
+    assert pods.primary() == THIRD
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("server", [FIRST, SECOND], ids=["primary", "replica"])
+def test_one_damaged_server_recovers_without_help(pods: RedisPods, server: str) -> None:
+    pods.form_group()
+    pods.kill(server)
+    pods.damage(server)
+    pods.start(server)
+    pods.wait_for_log(server, "Copying the data from the primary")
+    pods.wait_until_all_have("old")
+    assert pods.primary() != server
+    pods.wait_until_healthy()
+
+
+@pytest.mark.long
+def test_cut_primary_leads_only_after_a_take_over(pods: RedisPods) -> None:
+    pods.form_group()
+    pods.kill(*ALL)
+    pods.damage(*SERVERS)
+
+    pods.start(*ALL)
+    pods.wait_for_log(FIRST, "sh /etc/redis/server.sh cut")
+    assert pods.run(FIRST, "cut")
+    pods.wait_for_log(FIRST, "its volume is not the primary's")
+    assert pods.run(FIRST, "take-over")
+    pods.wait_until_all_have("old")
 
 
 @pytest.fixture
@@ -167,6 +217,7 @@ def assert_hands_over(pods: RedisPods) -> None:
     pods.wait_until_all_have("new")
 
 
+@pytest.mark.long
 def test_handover_asks_again_after_a_refusal(patient_group: RedisPods) -> None:
     patient_group.deny_briefly(SENTINELS, "sentinel|failover")
     assert_hands_over(patient_group)
@@ -174,6 +225,7 @@ def test_handover_asks_again_after_a_refusal(patient_group: RedisPods) -> None:
     assert sum(patient_group.read_log(sentinel).count("+promoted-slave") for sentinel in SENTINELS) == 1
 
 
+@pytest.mark.long
 def test_handover_asks_again_after_an_abort(patient_group: RedisPods) -> None:
     patient_group.configure_sentinels("failover-timeout", 4000)
     patient_group.deny_briefly(other_servers(FIRST), "slaveof", "replicaof")
@@ -182,12 +234,14 @@ def test_handover_asks_again_after_an_abort(patient_group: RedisPods) -> None:
     assert patient_group.read_log(FIRST).count("answered: OK") >= 2
 
 
+@pytest.mark.long
 def test_handover_repeats_a_command_that_the_server_refuses(patient_group: RedisPods) -> None:
     patient_group.deny_briefly([FIRST], "replicaof")
     assert_hands_over(patient_group)
     assert "The server answered 'replicaof" in patient_group.read_log(FIRST)
 
 
+@pytest.mark.long
 def test_standalone_redis_starts_only_on_last_primary_volume(pods: RedisPods) -> None:
     pods.form_group()
     assert pods.run(FIRST, "stop")
@@ -205,6 +259,7 @@ def test_standalone_redis_starts_only_on_last_primary_volume(pods: RedisPods) ->
     wait_for("the single Redis", lambda: pods.redis_cli(FIRST, "get", "key") == "new")
 
 
+@pytest.mark.long
 def test_password_rotation_works_with_rolling_restart(pods: RedisPods, folder: Path) -> None:
     """``redis_cli`` keeps using the old password, as clients do."""
     pods.form_group()
@@ -227,6 +282,7 @@ def test_password_rotation_works_with_rolling_restart(pods: RedisPods, folder: P
 
 
 @pytest.mark.parametrize("service", [FIRST, "sentinel-0"])
+@pytest.mark.long
 def test_old_password_expires_although_the_first_request_times_out(pods: RedisPods, service: str) -> None:
     pods.form_group()
     assert pods.redis_cli(service, "acl", "setuser", "default", ">former") == "OK"

@@ -24,7 +24,7 @@ _FORMAT = (
 )
 _UNUSABLE_SERVER = re.compile(r'"detail": ?"(rabbitmq|redis|postgres|kafka)\b', re.IGNORECASE)
 """If a service cannot use a server, the detail of its readiness response begins with that server's name."""
-_REDIS_DAMAGE = "/dev/shm/redis-damage"  # noqa: S108
+_REDIS_DAMAGE = "/dev/shm/redis-damage"
 """redis-aof.sh writes the cause and the choices to this file."""
 
 

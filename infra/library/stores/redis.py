@@ -22,7 +22,7 @@ SECRET_DIR = "/run/secrets/redis"
 INCLUDE_KEY = "auth.conf"
 START = Path(__file__).with_name("redis-start.sh")
 _SHARED_SCRIPTS = ("redis-aof.sh", "redis-aof-end.awk", "redis-rewrite.sh")
-DAMAGE_FILE = "/dev/shm/redis-damage"  # noqa: S108
+DAMAGE_FILE = "/dev/shm/redis-damage"
 """This file has the reason while a server waits because it cannot load its data."""
 VOLUME_FACTOR = 4
 """The volume's size, as a multiple of the data's. The append-only files grow to twice the data, a rewrite adds a third

@@ -456,6 +456,15 @@ CASES = {
     "something that does not answer": AlertCase(
         alert="TargetDown", given=[series("up", "1x3 0x10", job="authz", namespace="auth")], silent=[7], fires=[10]
     ),
+    "a Redis that cannot rewrite its file": AlertCase(
+        alert="RedisRewriteFails",
+        given=[
+            series("redis_aof_last_bgrewrite_status", values, job="redis", namespace=namespace)
+            for namespace, values in {"redis": "1x4 0x15", "theirs": "0x20"}.items()
+        ],
+        silent=[4, 14],
+        fires=[16],
+    ),
     "another application's target": AlertCase(
         alert="TargetDown", given=[series("up", "0x10", job="authz", namespace="theirs")], silent=[9]
     ),

@@ -22,7 +22,9 @@ def record_monitored(has_prometheus: bool = True, instances: int = 3, backup_hou
         cluster = MONITORED if has_prometheus else Cluster()
         opts = pulumi.ResourceOptions()
         servers, sentinels = (pods_of("cache", "cache", component) for component in ("redis", "sentinel"))
-        monitor_redis("cache", servers=servers, sentinels=sentinels, pods=3, cluster=cluster, opts=opts)
+        monitor_redis(
+            "cache", servers=servers, sentinels=sentinels, pods=3, cluster=cluster, opts=opts, with_rewrites=True
+        )
         monitor_postgres(
             "db", namespace="db", instances=instances, backup_max_age_hours=backup_hours, cluster=cluster, opts=opts
         )

@@ -15,6 +15,7 @@ from app.api.problems import redis_unavailable_error
 from app.runtime import health
 from eco2._base.errors import CliError
 from eco2._base.paths import Checkout
+from eco2._base.processes import run
 from eco2._cli.containers import project, readiness, watch
 
 FOREVER = "exec sleep 600"
@@ -31,6 +32,12 @@ def fake_compose(folder: Path, **states: Iterable[str]) -> SimpleNamespace:
     engine.write_text('#!/bin/sh\necho "output of $3"; echo "error of $3" >&2\n')
     engine.chmod(0o755)
     polls = zip(*states.values(), strict=False)
+
+    def run_engine(verb: str, *_: str) -> str:
+        if verb == "exec":
+            return run(["cat", folder / "redis-damage"])
+        return "\n".join(map(" ".join, zip(states, next(polls), strict=True)))
+
     return SimpleNamespace(
         engine=engine,
         command_with_profiles=("sh", "-c"),
@@ -38,7 +45,7 @@ def fake_compose(folder: Path, **states: Iterable[str]) -> SimpleNamespace:
         variables=os.environ,
         compose_variables={project.NAME: "test"},
         containers=lambda _: list(states),
-        run_engine=lambda *_: "\n".join(map(" ".join, zip(states, next(polls), strict=True))),
+        run_engine=run_engine,
     )
 
 
@@ -96,6 +103,12 @@ def test_crash_loop_fails_start_with_log(tmp_path: Path) -> None:
         start(tmp_path, FOREVER, redis=repeat("0 0 now"), migration=(f"{number} 1 now" for number in count()))
     assert "    output of migration\n    error of migration\n`make logs`" in str(error.value)
     assert "redis" not in str(error.value)
+
+
+def test_redis_that_waits_with_damaged_files_fails_start_with_cause(tmp_path: Path) -> None:
+    (tmp_path / "redis-damage").write_text("The manifest is missing.\n")
+    with pytest.raises(CliError, match=r"files are damaged:\n    The manifest is missing.\n.* compose exec redis"):
+        start(tmp_path, FOREVER, redis=repeat("0 0 now"))
 
 
 def test_earlier_restarts_and_one_short_outage_are_tolerated(tmp_path: Path) -> None:

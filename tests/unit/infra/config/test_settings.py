@@ -84,7 +84,7 @@ def test_unencrypted_secret_is_refused(monkeypatch: pytest.MonkeyPatch, key: str
         ("rabbitmqMemoryRequest", "4Gi", r"memoryRequest \(4Gi\) is above rabbitmqResources.memoryLimit \(2Gi\)"),
         ("apiCpuRequest", "3", "apiResources.cpuRequest .* is above"),
         ("redisMaxMemory", "900Mi", "three quarters of redisResources.memoryLimit"),
-        ("redisStorage", "1Gi", "twice redisMaxMemory"),
+        ("redisStorage", "2Gi", "Raise redisStorage to 2560Mi .* or lower redisMaxMemory to 512Mi"),
         ("redisPassword", "short", "openssl rand"),
         ("redisPassword", "sixteen-or-more-but with spaces", "openssl rand"),
         ("modelApiKey", "sk-1\r", "modelApiKey contains a space, a line break"),

@@ -214,6 +214,9 @@ CASES = {
         silent=[9, 14],
         fires=[16],
     ),
+    "results whose file cannot be rewritten": AlertCase(
+        alert="RedisRewriteFails", given=[results("aof_last_bgrewrite_status", "1x4 0x15")], silent=[4, 14], fires=[16]
+    ),
     "two brokers of three are gone, beside a cluster that is whole": AlertCase(
         alert="NoMajority",
         given=[*brokers("up", "1x20", "1x5 0x15", "0x20"), *brokers("up", *["1x20"] * 3, name="other")],
@@ -253,7 +256,8 @@ CASES = {
 @pytest.mark.parametrize("name", CASES)
 def test_alert_fires_only_when_expected_for_own_component(name: str, tmp_path: Path) -> None:
     case = CASES[name]
-    labels = {"Celery": 'celery_app="shop"', "Vhost": 'rabbitmq_vhost="shop"', "": 'rabbitmq="mq"'}
+    of_app = 'celery_app="shop"'
+    labels = {"Celery": of_app, "Redis": of_app, "Vhost": 'rabbitmq_vhost="shop"', "": 'rabbitmq="mq"'}
     run_alert_case(case, groups(), tmp_path, next(labels[prefix] for prefix in labels if case.alert.startswith(prefix)))
 
 

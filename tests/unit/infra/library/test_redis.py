@@ -23,7 +23,7 @@ def test_redis_syncs_every_write_and_never_evicts(each_stack: Recording) -> None
 def test_redis_start_script_repairs_aof(dev: Recording) -> None:
     container = dev.one("StatefulSet", *REDIS).spec["template"]["spec"]["containers"][0]
     assert container["command"] == ["sh", "/etc/redis/start.sh", "/etc/redis/redis.conf"]
-    assert "redis-check-aof" in dev.one("ConfigMap", *REDIS).inputs["data"]["start.sh"]
+    assert "redis-check-aof" in dev.one("ConfigMap", *REDIS).inputs["data"]["redis-aof.sh"]
 
 
 def test_maxmemory_is_below_memory_limit(dev: Recording) -> None:

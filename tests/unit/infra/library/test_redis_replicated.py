@@ -130,8 +130,16 @@ def test_handover_waits_until_every_replica_has_the_offset(line: str, tmp_path: 
 def test_aof_repair_uses_replicated_directory(replicated: Recording) -> None:
     scripts = replicated.one("ConfigMap", "cache-scripts").inputs["data"]
     assert "appenddirname replicated\n" in scripts["redis.conf"]
-    assert "folder=/data/replicated\n" in scripts["start.sh"]
     assert "AOF=/data/replicated\n" in scripts["server.sh"]
+
+
+@pytest.mark.parametrize("high_availability", [False, True])
+def test_failing_rewrite_has_an_alert(high_availability: bool) -> None:
+    watched = record_redis(cluster=Cluster(prometheus_namespace="watch"), high_availability=high_availability)
+    [group] = watched.one("PrometheusRule", "cache-redis").spec["groups"]
+    alerts = {rule["alert"] for rule in group["rules"]}
+    assert "RedisRewriteFails" in alerts
+    assert ("RedisWithoutPrimary" in alerts) == high_availability
 
 
 def test_ingress_allows_only_clients_and_prometheus(standalone: Recording) -> None:
@@ -153,7 +161,7 @@ def test_ingress_allows_only_clients_and_prometheus(standalone: Recording) -> No
         ({"password": "with a blank in the middle"}, "16 or more"),
         ({"memory": "lots"}, "not a Kubernetes quantity"),
         ({"memory": "1Mi"}, "64Mi or more"),
-        ({"memory": "2Gi"}, "twice memory"),
+        ({"memory": "2Gi"}, "Raise storage to 4096Mi"),
     ],
 )
 def test_invalid_redis_argument_is_rejected(arguments: dict[str, Any], message: str) -> None:

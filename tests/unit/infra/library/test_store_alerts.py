@@ -20,6 +20,10 @@ def links(*values: str) -> list[dict[str, str]]:
     ]
 
 
+def rewrites(values: str) -> dict[str, str]:
+    return series("redis_aof_last_bgrewrite_status", values, job="cache/cache/servers", pod="0")
+
+
 def quorum(*values: str) -> list[dict[str, str]]:
     return [
         series("redis_sentinel_master_ckquorum_status", value, job="cache/cache/sentinels", pod=str(pod))
@@ -66,6 +70,10 @@ CASES = {
     "one replica is gone": AlertCase(
         alert="RedisReplicaDown", given=links("1x20", "1x3 stale"), silent=[3, 8], fires=[10]
     ),
+    "rewrites that fail between restarts": AlertCase(
+        alert="RedisRewriteFails", given=[rewrites("1x4 0 stale _x2 1 0 stale _x2 0x9")], silent=[4, 14], fires=[16]
+    ),
+    "one rewrite that fails": AlertCase(alert="RedisRewriteFails", given=[rewrites("1x4 0 1x20")], silent=[6, 10, 16]),
     "the last Sentinel is alone": AlertCase(
         alert="SentinelsWithoutQuorum", given=quorum("1x5 0x9", "1x5 stale", "1x2 stale"), silent=[5], fires=[8]
     ),
