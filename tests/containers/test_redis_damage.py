@@ -17,6 +17,7 @@ pytestmark = pytest.mark.rabbitmq
 
 SERVICE = "damaged-redis"
 KEYS = 1000
+AS_POD_USER = ("setpriv", "--reuid=10001", "--regid=10001", "--clear-groups")
 WAITS = "Redis cannot load its files, and waits."
 
 FUNCTIONS = rf"""
@@ -35,7 +36,7 @@ FUNCTIONS = rf"""
         : >/tmp/log
         setsid sh /etc/redis/start.sh /etc/redis/redis.conf >>/tmp/log 2>&1 </dev/null &
         echo $! >/tmp/pid
-        until [ "$(redis-cli ping)" = PONG ] || grep -qF '{WAITS}' /tmp/log; do sleep 0.02; done
+        until [ "$(redis-cli ping)" = PONG ] || grep -qF '{WAITS}' /tmp/log || ! kill -0 $!; do sleep 0.05; done
     }}
     crash() {{
         [ ! -e /tmp/pid ] || kill -s KILL -- -"$(cat /tmp/pid)" || true
@@ -67,7 +68,7 @@ class Server:
     application: Application
 
     def run(self, script: str, *, check: bool = True) -> subprocess.CompletedProcess[str]:
-        command = ("timeout", str(WELL_SECONDS), "sh", "-ec", FUNCTIONS + script)
+        command = (*AS_POD_USER, "timeout", str(WELL_SECONDS), "sh", "-ec", FUNCTIONS + script)
         return self.application.exec(SERVICE, *command, check=check)
 
     def read(self, script: str) -> str:
@@ -92,12 +93,13 @@ def server(application: Application, tmp_path_factory: pytest.TempPathFactory) -
         (folder / name).write_text(text)
     service = {
         "image": application.image("redis"),
-        "user": "10001:10001",
+        # Only root can make the new file system writable.
+        "user": "0:0",
         "read_only": True,
         "network_mode": "none",
-        "entrypoint": ["sleep", "3600"],
+        "entrypoint": ["sh", "-c", "chmod 777 /data && exec sleep 3600"],
         "environment": {"PASSWORD_FILE": "/etc/redis/password"},
-        "tmpfs": ["/data:size=16m,mode=1777", "/tmp:mode=1777"],
+        "tmpfs": ["/data:size=16m", "/tmp"],
         "volumes": [f"{folder}:/etc/redis:ro,z"],
     }
     with application.extra_services({SERVICE: service}):
