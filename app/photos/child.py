@@ -1,4 +1,11 @@
-"""The program of a decoder process. It prepares one photo after another, within limits that the kernel enforces."""
+"""The program of a decoder process. It prepares one photo after another, within limits that the kernel enforces.
+
+gVisor and QEMU's emulation ignore the memory limit. A few variants exceed it below their format's pixel limit, such as
+a HEIC of about 40 megapixels with 10 bits per colour and 4:2:2 or 4:4:4 chroma. Some codecs report a lack of memory as
+a damaged file.
+
+The process is not a sandbox. For example, it can read the environment of a command that is run in its container.
+"""
 
 import fcntl
 import json

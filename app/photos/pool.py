@@ -3,6 +3,9 @@
 Only the main decoder has the limits for the largest photos, because two such processes would not fit into a pod. While
 it is busy, photos try the spare decoder, whose limits suit an ordinary photo. A photo that fails there waits for the
 main one. One client's costly photos therefore cannot occupy both decoders for long.
+
+While the main decoder is busy, a large photo can get 429, such as a HEIC of 24 megapixels or a WebP of 12. Costly
+photos from many user IDs at once can cause 429 for all photos.
 """
 
 import threading

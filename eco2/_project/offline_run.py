@@ -2,6 +2,14 @@
 
 The run needs no engine, cluster, account or passphrase. Placeholders stand for the secrets, images and manifests,
 because commands supply those only when they know which ones the program needs.
+
+Look-ups and missing settings also get placeholders, and the outputs of resources and other stacks are unknown. A
+correct program can therefore fail, for example if it parses a secret. Setup then pins all of the library's manifests
+and images.
+
+Setup runs the program once. A program that chooses components by a setting that setup writes needs a second setup. For
+Eco²'s own stack, setup and doctor read the settings instead, so a component that is added to it needs the ``pin``
+command.
 """
 
 import hashlib

@@ -1,4 +1,8 @@
-"""Writes a project's GitHub workflows: one previews pull requests, and the others are those of Eco²'s checkout."""
+"""Writes a project's GitHub workflows: one previews pull requests, and the others are those of Eco²'s checkout.
+
+GitHub ends a job after six hours. With three brokers, the timeouts of Eco²'s own stack add up to less than five, and
+each further broker adds 35 minutes.
+"""
 
 import json
 from collections.abc import Mapping

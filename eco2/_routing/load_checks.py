@@ -1,6 +1,9 @@
 """Finds what RabbitMQ's loader refuses or skips in a definitions file, although the routing model can read it.
 
 The scope of each problem is the name of its vhost, or None.
+
+The rules follow the loaders of RabbitMQ 4.2.5 and 4.3.6. They do not cover credential validators or the limits in
+``rabbitmq.conf``.
 """
 
 from collections.abc import Iterator

@@ -23,6 +23,7 @@ _Graph = Mapping[_Node, Sequence[_Node]]
 _DROPPED = "where the broker detects the cycle and never delivers it"
 _DISPOSABLE = "such a message is disposable"
 _LONGEST_LIMIT_CYCLE = 16
+"""A cycle through the limits of more queues than this is not followed."""
 
 
 class _Fate(NamedTuple):

@@ -1,4 +1,8 @@
-"""Reads the purpose of a queue or an exchange from its name, where the declarations do not show it."""
+"""Reads the purpose of a queue or an exchange from its name, where the declarations do not show it.
+
+Only a name tells a delay queue from a work queue with a TTL. A retry queue to which consumers publish must have
+``retry`` in its name, or start with its work queue's name.
+"""
 
 import re
 from functools import lru_cache

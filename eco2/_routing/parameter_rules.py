@@ -1,4 +1,8 @@
-"""What RabbitMQ and its plugins require of runtime parameters: limits, operator policies, upstreams and shovels."""
+"""What RabbitMQ and its plugins require of runtime parameters: limits, operator policies, upstreams and shovels.
+
+It does not check the parameters of other plugins, a URI's TLS options or the range of ``reconnect-delay``. Nor does it
+check the limits of RabbitMQ 4.4.1 on the size of a policy or a global parameter.
+"""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any

@@ -1,6 +1,7 @@
 """Tells whether RabbitMQ can compile a regular expression. It uses PCRE, and since Erlang 28 PCRE2.
 
 Python judges the pattern's structure, after each construct that only PCRE has is replaced with a similar one.
+An invalid pattern with rare PCRE syntax can therefore pass.
 """
 
 import re

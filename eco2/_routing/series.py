@@ -1,4 +1,4 @@
-"""The table of differences between RabbitMQ's release series.
+"""The table of differences between RabbitMQ's release series. It has few of those between patch releases.
 
 To add a series, add it to ``BEHAVIOURS``, and run tests/containers/test_routing_model.py against its broker.
 """

@@ -15,7 +15,7 @@ used is not a start of its own. Keys that rest on an assumption about someone el
 depends on one is only an advisory.
 
 Two patterns on a path, such as ``a.#`` and ``#.b``, produce a third set: their *overlap*. Overlaps can multiply without
-bound, so only a few are followed from each queue.
+bound, so only a few are followed from each queue. If an exchange has thousands, most are skipped, with a notice.
 """
 
 from collections import defaultdict

@@ -1,4 +1,8 @@
-"""The gateway: Envoy in front of the API. app/gateway defines how it handles requests."""
+"""The gateway: Envoy in front of the API. app/gateway defines how it handles requests.
+
+A POST that reaches a dead pod gets no response. Without a load balancer's health checks, such a pod receives requests
+for about a minute.
+"""
 
 import json
 import math

@@ -239,7 +239,7 @@ def _rabbitmq_image(name: str, package: conda.Package) -> DebianImage:
     return DebianImage(
         name=name,
         files=RootFileSystem(
-            # Python is for rabbitmqadmin.
+            # Python is for rabbitmqadmin 1. The official image has version 2.
             packages=(*(f"erlang-{part}" for part in _ERLANG), "procps", "python3"),
             account=_RABBITMQ_ACCOUNT,
             finish=" && ".join(_RABBITMQ_LAYOUT),

@@ -2,6 +2,9 @@
 
 Their names may say so, or their contents. If siblings declare the same objects, the words in which their names differ
 are their labels, which assign the files in other folders to the same environments.
+
+Names such as ``blue`` and ``green``, or ``prod-eu`` and ``prod-us``, are separated only if they declare the same
+objects.
 """
 
 import re

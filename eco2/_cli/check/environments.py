@@ -3,6 +3,9 @@
 Siblings whose names differ only by an environment are separate, whatever they contain. So are ``shop/dev/`` and
 ``mail/prod/``: one is prod, and the other has a name that no app would have. A file without a counterpart belongs to an
 environment if it is in that environment's folder, or has a name such as ``queues-prod.yaml``.
+
+A name can mislead: with an environment called ``acceptance``, a shared ``order-acceptance.yaml`` is checked only with
+that environment.
 """
 
 import re

@@ -1,4 +1,7 @@
-"""Tells whether a retry fits into a queue that would make room by dropping its oldest messages."""
+"""Tells whether a retry fits into a queue that would make room by dropping its oldest messages.
+
+The room is checked before each batch, so other publishers can still fill the queue in between.
+"""
 
 import math
 from collections.abc import Callable

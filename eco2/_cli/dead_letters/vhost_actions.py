@@ -1,4 +1,7 @@
-"""Lists, shows, retries and discards the dead letters of a ``Vhost``'s queues."""
+"""Lists, shows, retries and discards the dead letters of a ``Vhost``'s queues.
+
+With ``--limit`` or ``--selection``, a retry reads the whole dead-letter queue.
+"""
 
 from argparse import Namespace
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,4 +1,8 @@
-"""Finds the dead-letter queues of ``Vhost`` components, and connects to their broker through a port-forward."""
+"""Finds the dead-letter queues of ``Vhost`` components, and connects to their broker through a port-forward.
+
+It finds only the queues that the component adds. It logs in over AMQP 0-9-1 with the Secret of the broker's default
+user, and without a client certificate.
+"""
 
 import shlex
 from base64 import b64decode

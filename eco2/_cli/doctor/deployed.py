@@ -1,4 +1,7 @@
-"""Finds the root causes of a deployed stack's problems, and omits their consequences."""
+"""Finds the root causes of a deployed stack's problems, and omits their consequences.
+
+The checks read the deployed state, so they do not cover later edits of the program.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterator

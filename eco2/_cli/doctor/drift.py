@@ -1,6 +1,8 @@
 """Compares the topology operator's objects with a broker's exported definitions.
 
 An object stays ready when someone changes the broker by hand, until the operator next declares it.
+
+Passwords and exchanges with ``existing=True`` are not compared.
 """
 
 import json

@@ -1,4 +1,9 @@
-"""Asks the brokers how many messages an update would delete with its queues, vhosts and brokers."""
+"""Asks the brokers how many messages an update would delete with its queues, vhosts and brokers.
+
+A stream has no exact count, so it is never known to be empty. Neither is a queue for which Celery's shared delay queues
+may hold tasks. A message can still arrive after the count, because RabbitMQ has no conditional deletion for quorum
+queues.
+"""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence

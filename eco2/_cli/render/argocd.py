@@ -1,4 +1,8 @@
-"""Generates the Argo CD Application that syncs a rendered directory."""
+"""Generates the Argo CD Application that syncs a rendered directory.
+
+Argo CD before 3.1 does not wait for queues and users. After a sync has kept a protected queue that the files no longer
+have, the Application stays ``OutOfSync``.
+"""
 
 import re
 from pathlib import Path

@@ -1,6 +1,9 @@
 """Refuses an update whose provider leads to another cluster than the one in the stack's state.
 
 It compares the UIDs of objects, because two clusters can have the same names for contexts and namespaces.
+
+The check does not hold back resources that are declared before the first component or ``cluster_from_config()``. It
+does not run for a destroy or a refresh, so setup refuses well-known context names, such as k3s' ``default``.
 """
 
 import asyncio

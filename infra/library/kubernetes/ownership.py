@@ -3,6 +3,9 @@
 Projects let the provider upsert objects, because stacks share operators, and because the provider cannot preview some
 changes to an object that it has created without an upsert. The provider then no longer refuses an existing object, and
 would later delete it with the stack. These checks refuse it instead.
+
+If the checks cannot read the cluster, they warn. An update with upserts then creates no object that may hold data: no
+Namespace, Secret, volume, StatefulSet, CRD or custom resource.
 """
 
 import asyncio

@@ -1,4 +1,7 @@
-"""``PostgreSQL``: one instance, or a primary and its standbys, run by CloudNativePG."""
+"""``PostgreSQL``: one instance, or a primary and its standbys, run by CloudNativePG.
+
+An update does not wait while CloudNativePG restarts the instances. Meanwhile, ``eco2 doctor`` can fail.
+"""
 
 import json
 from collections.abc import Iterator, Mapping, Sequence

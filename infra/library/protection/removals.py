@@ -2,6 +2,12 @@
 
 Pulumi itself refuses such a deletion only when it reaches the resource. Without a preview, it has by then deleted what
 depends on the resource, such as a queue's bindings. Its error also knows only URNs, and omits their dependencies.
+
+The check does not know Pulumi's options. It also stops an update with ``--ignore-protect``, and one whose ``--target``
+or ``--exclude`` omits the removed data.
+
+Without ``pulumi stack export``, it stops only for queues and exchanges, and only if the program still protects other
+data. Otherwise it warns.
 """
 
 import shlex

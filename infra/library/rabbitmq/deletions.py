@@ -5,6 +5,8 @@ update's other changes are made by then, and the check does not know about ``--t
 
 It refuses an update only if the state shows that Pulumi will delete the resource. If anything is uncertain, it warns.
 It needs to read the cluster and ``pulumi stack export``, and for a resource outside a ``Vhost``, Pulumi's checkpoints.
+
+If only other resources use the object, this check misses the deletion, but a change report finds it.
 """
 
 import shlex

@@ -21,7 +21,10 @@ RABBITMQCTL_PORTS = tuple(range(35672, 35683))
 network plugins do not support ranges.
 """
 _STREAM_REPLICATION_PORTS = (6000, 6500)
-"""Each replica of a stream listens on a port in this range, which has too many ports to list."""
+"""Each replica of a stream listens on a port in this range, which has too many ports to list.
+
+If the network plugin ignores ``endPort``, streams cannot replicate, and confirm no messages.
+"""
 
 _NAME = "app.kubernetes.io/name"
 """The one label by which the manifests select the operators' pods, and the cluster operator the brokers."""

@@ -1,4 +1,7 @@
-"""The internal load balancer through which clients outside the cluster reach a broker's AMQP port."""
+"""The internal load balancer through which clients outside the cluster reach a broker's AMQP port.
+
+The load balancer must keep the clients' addresses, or the NetworkPolicies refuse them.
+"""
 
 from collections.abc import Sequence
 from ipaddress import IPv4Network

@@ -2,6 +2,9 @@
 
 These are a program's own resources, and the objects of components that may or may not use the same vhost. They are
 never refused. They only make the check more cautious about the names that they mention.
+
+The resources of charts and remote components are not visible here, and neither are those that a later ``apply``
+declares. If a neighbour, a client's permissions or a secret value may complete a route, only the policy pack judges it.
 """
 
 import glob

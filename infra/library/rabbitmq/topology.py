@@ -1,4 +1,8 @@
-"""Declares a vhost's exchanges, queues, bindings and policies as the topology operator's custom resources."""
+"""Declares a vhost's exchanges, queues, bindings and policies as the topology operator's custom resources.
+
+The operator cannot remove a binding that has ``+`` or ``%`` in its key and no ``arguments`` field. The webhook of
+operator 1.20 makes a ``Topology``'s transient queues durable.
+"""
 
 import json
 import re

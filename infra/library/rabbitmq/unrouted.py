@@ -3,6 +3,9 @@
 A policy sets the alternate exchange. Unlike an argument, it can be added to a deployed exchange, changes nothing for a
 client that declares the exchange again, and needs no permission. Each exchange has objects of its own, so they are
 shared, moved and removed with it.
+
+The queue also gets dead letters that match no binding. It drops its oldest messages when it is full, so its alert fires
+for the first message.
 """
 
 from dataclasses import replace

@@ -1,4 +1,8 @@
-"""The fields of a vhost's object that a ``Vhost`` sets: its default queue type, tags and limits."""
+"""The fields of a vhost's object that a ``Vhost`` sets: its default queue type, tags and limits.
+
+From 1.17 on, the operator deletes each limit that the object lacks. That includes the object of another stack with the
+same vhost, and one that a removed component has left.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
