@@ -1,6 +1,8 @@
 """Supports the GitHub workflows: it reports a step's outcome and output, and keeps deployments in order.
 
 It needs only the standard library, so that it also works when the job's setup has failed.
+
+The order covers only the workflow's own runs. It misses a deleted run, and an update from another machine.
 """
 
 import html

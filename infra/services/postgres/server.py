@@ -142,6 +142,7 @@ The PATH bypasses Debian's Perl wrapper, which uses three times as much CPU as p
 
 
 def metrics(args: PostgresArgs) -> core.ContainerArgs:
+    """Returns the exporter's container. Its ``/probe`` connects to any address, but sends no password."""
     env = [
         *plain_env({"DATA_SOURCE_URI": f"localhost:{PORT}/{DATABASE}?sslmode=disable", "DATA_SOURCE_USER": USER}),
         secret_env("DATA_SOURCE_PASS", COMPONENT, PASSWORD_KEY),
