@@ -1,6 +1,9 @@
 """SigLIP 2's two encoders, which turn a picture or a text into a vector of length 1.
 
 Google publishes weights but no ONNX file, so this module builds the graphs and refers to the weights in their file.
+
+Matrix products take most of the image encoder's time, so it computes them in 8-bit integers. `make bench-model`
+compares its CPU time and its vectors with those of transformers and OpenVINO.
 """
 
 import json

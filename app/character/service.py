@@ -142,7 +142,7 @@ def _parse_reward_request(request: character_pb2.GrantRewardRequest, traced: Spa
 
 
 def read_request(request: character_pb2.GrantRewardRequest) -> RewardRequest:
-    """Validates a request. Raises Refused, whose details contain no user data."""
+    """Validates a request. Raises RequestRefused, whose details contain no user data."""
     document = MessageToDict(request, preserving_proto_field_name=True, always_print_fields_with_no_presence=True)
     try:
         return RewardRequest.model_validate({"classification": {"major_category": ""}} | document)
@@ -152,7 +152,7 @@ def read_request(request: character_pb2.GrantRewardRequest) -> RewardRequest:
 
 
 def read_user_id(request: character_pb2.GetUserRequest | character_pb2.EraseUserRequest) -> str:
-    """Returns the validated user id. Raises Refused."""
+    """Returns the validated user id. Raises RequestRefused."""
     try:
         return _USER_ID.validate_python(request.user_id)
     except ValidationError:

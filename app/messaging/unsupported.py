@@ -1,4 +1,11 @@
-"""Rejects the options of a task call that this application does not support. See docs/reference/workers.md."""
+"""Rejects the options of a task call that this application does not support. See docs/reference/workers.md.
+
+- With remote control, whoever can ping a worker can also stop it, or revoke a task, whose scan would never end.
+- Results and events would copy return values, which include user IDs, to places that an erasure does not reach.
+- Workers validate and route only the tasks of a chain, and not those of ``link`` and ``link_error``.
+- A message with ``eta`` would wait in a worker, and Celery drops one with ``expires`` without a dead letter.
+- Only the thread pool lets tasks share their worker's connections, metrics and heartbeat.
+"""
 
 from collections.abc import Mapping
 from typing import Any

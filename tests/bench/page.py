@@ -31,9 +31,8 @@ class Section:
 SECTIONS = (
     Section(
         "Scans",
-        "A scan runs through the lab's dev stack, from the POST at the gateway to the answer and the reward. A "
-        "stand-in replaces the model. Latency is the time from the request to the answer, minus the model's time. The "
-        "same cores also run Kubernetes, the clients and the stand-in, so latency rises steeply near the highest rate.",
+        "A scan runs through the lab's dev stack, with a stand-in for the model. Latency is the time from the POST to "
+        "the answer, minus the model's time. The same cores also run Kubernetes and the clients.",
         {
             SCANS_A_SECOND: "Highest rate (scans/s)",
             f"{HALF_RATE}: overhead, p50": "Median latency at half that rate (ms)",
@@ -44,24 +43,19 @@ SECTIONS = (
     ),
     Section(
         "Time to the advice",
-        "The steps and warnings arrive after the first model call, and the reply after the second. A client uploads "
-        f"{advice.SCANS} photos, one at a time, to the containers of `make run`, and follows each event stream. A "
-        "stand-in replaces the model. To measure only these figures, run `make bench ONLY=advice`.",
+        f"A client uploads {advice.SCANS} photos, one at a time, to `make run` with a stand-in for the model.",
         {advice.STEPS: "Median time to the steps and warnings (s)", advice.REPLY: "Median time to the reply (s)"},
     ),
     Section(
         "Built-in model",
-        "`make run` uses the built-in model. A stack uses it only if you set `model` to `builtin`; then add this time "
-        "to each scan. The model recognizes a photo that the API has already scaled down. Each round takes the median "
-        f"of {PHOTOS} calls, outside the cluster.",
+        f"Each round takes the median of {PHOTOS} calls, outside the cluster.",
         {MODEL_TIME: "Time per scan (s)"},
     ),
     Section(
         "Task chains",
-        "A chain is three tasks and nothing else. All frameworks use the same broker, quorum queues, publisher "
-        "confirms and late acknowledgements. The Eco² column runs ordinary Celery tasks in the worker of "
-        "`celery -A app worker`, with its metrics and [optimizations](workers.md#optimizations). It does not apply to "
-        "apps that you deploy with `CeleryApp`.",
+        "All frameworks run three tasks with the same broker, quorum queues, publisher confirms and late "
+        "acknowledgements. The Eco² column is the [application's worker](workers.md#optimizations), and does not "
+        "apply to `CeleryApp`.",
         {
             "chain: burst of 1,000": "Highest rate (chains/s)",
             "chain: overhead, p50": "Median latency (ms)",
@@ -71,18 +65,15 @@ SECTIONS = (
     ),
     Section(
         "Uploads",
-        "An upload is a POST while no worker runs. Both servers decode the photo, scale it to the same size and "
-        "encode it. The baseline calls Pillow's `thumbnail()` with its defaults, outside the cluster, and discards the "
-        "result. Eco² runs behind the gateway, and also stores the photo and publishes the scan.",
+        "Both servers decode, scale and encode the photo. The baseline uses Pillow's defaults, outside the cluster. "
+        "Eco² runs behind the gateway, and also stores the photo and publishes the scan.",
         {POSTS_A_SECOND: "Highest rate (uploads/s)"},
     ),
     Section(
         "Pulumi",
-        "Plain `pulumi preview` plans the dev stack with the policy pack, from an empty state and without a cluster. "
-        "The figure is the CPU time of all processes, with the engine's logs, an unchanged SDK, and the lab's language "
-        "host. One baseline declares the same resources and dependencies from literal values, so Pulumi and the "
-        "policies do the same work. The other declares as many empty ConfigMaps. To measure only this figure, run "
-        "`make bench ONLY=preview`.",
+        "`pulumi preview` plans the dev stack with the policy pack, from an empty state, with the lab's language "
+        "host and an unchanged SDK. One baseline declares the same resources from literal values, and the other as "
+        "many empty ConfigMaps.",
         {PREVIEW: "`pulumi preview` (CPU s)"},
     ),
 )
@@ -111,8 +102,7 @@ def render(sections: Sequence[Section], entries: Mapping[str, Entry]) -> str:
         "# Benchmarks\n",
         paragraph(
             f"`make bench` generates this page. The figures were measured on a {shown[0]['cores']}-core machine. Each "
-            "is the median of its rounds, rounded to two digits, with the range in parentheses. "
-            "[Performance and faults](../explanation/performance.md) explains them."
+            "is the rounded median of its rounds, with the range in parentheses."
         ),
     ]
     for section in sections:
@@ -152,8 +142,8 @@ def sizing(entries: Mapping[str, Entry]) -> list[str]:
         "replicas."
     )
     disk = (
-        "PostgreSQL grows by about 2.3 kB per scan, or 8 GB a year at 10,000 scans per day. This figure was measured "
-        "once, and `make bench` does not repeat it. `eventRetentionDays` bounds about half of that growth."
+        "PostgreSQL grows by about 2.3 kB per scan, as measured once. `eventRetentionDays` bounds about half of that "
+        "growth."
     )
     return [
         "## Sizing\n",
@@ -176,8 +166,7 @@ def environment(entries: Sequence[Entry]) -> list[str]:
     }
     method = (
         f"Eco² and the alternatives take turns in each round. A round with more than {MAX_STEAL:g}% CPU steal time is "
-        "discarded, unless all rounds exceed that. Speed varies on shared machines, so compare figures only within one "
-        "run."
+        "discarded, unless all rounds exceed that. Compare figures only within one run."
     )
     return [table(("Property", "Value"), rows.items()), paragraph(method)]
 

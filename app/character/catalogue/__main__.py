@@ -54,7 +54,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 def run_action(
     args: argparse.Namespace, database: Engine, publish: Callable[[dict[str, Any]], None]
 ) -> list[Row] | str:
-    """Runs the action and returns its output. Raises Refused, NotPublished or SQLAlchemy's errors."""
+    """Runs the action and returns its output. Raises ChangeRefused, NotPublished or SQLAlchemy's errors."""
     values = {name: value for name, value in vars(args).items() if name in _VALUES}
     match args.action:
         case "list":

@@ -26,7 +26,7 @@ def load_characters(database: Engine) -> list[Row]:
 def write_character(
     database: Engine, code: str, values: Mapping[str, str | bool | None], *, is_new: bool = False
 ) -> Row:
-    """Adds, restores or changes a character. Raises Refused.
+    """Adds, restores or changes a character. Raises ChangeRefused.
 
     A ``deleted`` character is no longer granted, but its owners keep it.
     """
