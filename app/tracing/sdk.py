@@ -1,6 +1,8 @@
 """Records spans with the OpenTelemetry SDK. This module is imported only if an endpoint is configured.
 
 The provider is not registered globally, so instrumented libraries such as FastAPI emit no spans of their own.
+
+The caller's traceparent and the collector control sampling. While the collector is unavailable, spans are dropped.
 """
 
 import logging
