@@ -41,9 +41,21 @@ class SettlingRequest(Request):
         super().on_accepted(*args, **kwargs)
 
     def acknowledge(self) -> None:
-        """Acknowledges the message, or dead-letters it if its scan would otherwise never end."""
+        """Acknowledges the message, or dead-letters it if its scan would otherwise never end.
+
+        If that check fails, the message is requeued. Its next delivery is deferred for as long as Redis is unavailable.
+        """
         delivery = self._step_delivery
-        if delivery is None or delivery.may_acknowledge(clients.step_store().has_ended):
+        if delivery is None:
+            super().acknowledge()
+            return
+        try:
+            is_safe = delivery.may_acknowledge(clients.step_store().has_ended)
+        except Exception as error:
+            logger.warning("requeuing a message of %s: cannot check whether its scan has ended: %r", self.type, error)
+            self.reject(requeue=True)
+            return
+        if is_safe:
             super().acknowledge()
             return
         logger.error(
