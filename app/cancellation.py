@@ -27,7 +27,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
             store = EndingStore(redis, ttl_seconds=settings.state_ttl_seconds)
             scans = [scan for scan in store.list_unfinished() if options.all or scan.user == options.user]
             if options.yes:
-                scans = [scan for scan in scans if store.cancel(scan.task_id)]
+                cancelled = set(store.cancel_each(scan.task_id for scan in scans))
+                scans = [scan for scan in scans if scan.task_id in cancelled]
     except RedisError as error:
         sys.stderr.write(f"the command did not finish; run it again. Redis: {error}\n")
         return 1

@@ -16,7 +16,7 @@ scan therefore ends, even without a broker or workers.
 import logging
 import threading
 from collections import defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 
 from amqp.exceptions import AMQPError
 from kombu import Connection
@@ -83,27 +83,30 @@ class Resumer:
         self._resume_lost_scans()
 
     def _fail_overdue_scans(self) -> None:
-        for scan in self._endings.list_unfinished():
-            if scan.is_overdue:
-                reason = Reason.MODEL_UNAVAILABLE if scan.waits_for_model else Reason.WAITED_TOO_LONG
-                self._abandon(scan.task_id, reason, "its status has not changed for too long")
+        reasons = {
+            scan.task_id: Reason.MODEL_UNAVAILABLE if scan.waits_for_model else Reason.WAITED_TOO_LONG
+            for scan in self._endings.list_unfinished()
+            if scan.is_overdue
+        }
+        self._abandon(reasons, "its status has not changed for too long")
 
     def _resume_lost_scans(self) -> None:
         suspects = self._find_missing()
         if not suspects or self._stopping.wait(_CONFIRM_SECONDS):
             return
-        for scan in sorted(suspects & self._find_missing()):
-            result = self._store.resume(scan)
+        exhausted = {}
+        for scan, result in self._store.resume_each(sorted(suspects & self._find_missing())):
             if result is ResumeResult.RESUMED:
                 RESUMED.labels(scan.queue).inc()
                 logger.warning("resumed scan %s, because its message in %s was lost", scan.task_id, scan.queue)
             elif result is ResumeResult.EXHAUSTED:
-                self._abandon(scan.task_id, Reason.UNDELIVERABLE, "its message was lost too often")
+                exhausted[scan.task_id] = Reason.UNDELIVERABLE
+        self._abandon(exhausted, "its message was lost too often")
 
-    def _abandon(self, task_id: str, reason: Reason, cause: str) -> None:
-        if self._endings.fail(task_id, reason):
+    def _abandon(self, reasons: Mapping[str, Reason], cause: str) -> None:
+        for task_id in self._endings.fail_each(reasons):
             ABANDONED.inc()
-            logger.error("scan %s has failed as %s: %s", task_id, reason, cause)
+            logger.error("scan %s has failed as %s: %s", task_id, reasons[task_id], cause)
 
     def _find_missing(self) -> set[QueuedScan]:
         queued = self._store.list_queued()

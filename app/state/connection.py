@@ -5,10 +5,11 @@ connections follow the primary (sentinels.py), and scripts wait for the replicas
 """
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from importlib.resources import files
+from itertools import islice
 from queue import Empty
-from typing import Any
+from typing import Any, TypeVar
 from urllib.parse import quote
 
 import redis
@@ -40,6 +41,10 @@ LOST = (redis.ConnectionError, redis.ReadOnlyError, MasterDownError)
 may lead to a former primary, which keeps its connections but refuses writes. Timeouts are not retried, because two of
 them would outlast the client's timeout."""
 
+BATCH_SIZE = 100
+"""The number of scans that one command changes. Each writing command waits for an fsync, and blocks Redis meanwhile."""
+
+T = TypeVar("T")
 
 Keys = Mapping[str, str | list[str] | None]
 
@@ -48,12 +53,11 @@ class LuaScript:
     """A script made of common.lua and the named files. Redis runs it atomically. It suits both kinds of clients."""
 
     def __init__(self, client: redis.Redis | redis.asyncio.Redis, *names: str) -> None:
-        folder = files("app.state") / "lua"
-        text = "".join((folder / f"{name}.lua").read_text() for name in ("common", *names))
-        self._script = client.register_script(text)
+        self._script = client.register_script(_read_lua("common", *names))
 
     def __call__(self, keys: Keys | None = None, payload: bytes = b"", **args: object) -> Any:
-        return self._script(*_encode_script_call(keys or {}, payload, args))
+        declared, call = _encode_script_call(keys or {}, args)
+        return self._script(declared, [call, payload])
 
     def search(self, **args: Any) -> Iterator[Any]:
         """Yields the findings of a script that takes a SCAN cursor. A finding may repeat."""
@@ -63,11 +67,35 @@ class LuaScript:
             yield from batch
 
 
-def _encode_script_call(keys: Keys, payload: bytes, args: Mapping[str, object]) -> tuple[list[str], list[str | bytes]]:
-    """Returns KEYS and ARGV, from which common.lua reads ``keys``, ``args`` and ``payload``. None becomes nil."""
+class LuaBatch:
+    """Runs a script like ``LuaScript``, but for several calls in one command, so that they share one fsync."""
+
+    def __init__(self, client: redis.Redis | redis.asyncio.Redis, *names: str) -> None:
+        function = f"local function run(ARGV)\n{_read_lua('common', *names)}end\n"
+        self._script = client.register_script(function + _read_lua("batch"))
+
+    def __call__(self, calls: Iterable[tuple[Keys, Mapping[str, object]]]) -> Any:
+        """Takes the keys and arguments of up to ``BATCH_SIZE`` calls, and returns a list of their results."""
+        encoded = [_encode_script_call(keys, args) for keys, args in calls]
+        return self._script([key for declared, _ in encoded for key in declared], [call for _, call in encoded])
+
+
+def split_into_batches(items: Iterable[T]) -> Iterator[list[T]]:
+    remaining = iter(items)
+    while batch := list(islice(remaining, BATCH_SIZE)):
+        yield batch
+
+
+def _read_lua(*names: str) -> str:
+    folder = files("app.state") / "lua"
+    return "".join((folder / f"{name}.lua").read_text() for name in names)
+
+
+def _encode_script_call(keys: Keys, args: Mapping[str, object]) -> tuple[list[str], str]:
+    """Returns KEYS, and the JSON from which common.lua reads ``keys`` and ``args``. None becomes nil."""
     declared = [key for value in keys.values() if value for key in ([value] if isinstance(value, str) else value)]
     tables = [{name: value for name, value in table.items() if value is not None} for table in (keys, args)]
-    return declared, [json.dumps(tables, ensure_ascii=False), payload]
+    return declared, json.dumps(tables, ensure_ascii=False)
 
 
 class _Pool(redis.BlockingConnectionPool):

@@ -4,13 +4,13 @@ There is no index of unfinished scans, so a search reads all records in batches.
 finds scans that an earlier release accepted.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from enum import StrEnum
 from typing import Any, NamedTuple
 
 from redis import Redis
 
-from app.state.connection import LuaScript
+from app.state.connection import LuaBatch, LuaScript, split_into_batches
 from app.state.record import OUTBOX, OUTBOX_FIELD, WORKER_STEPS, task_key
 from app.topology import CHAIN
 
@@ -57,7 +57,7 @@ class ResumingStore:
         self._redis = redis
         self._find_queued = LuaScript(redis, "positions", "find_queued")
         self._report_absences = LuaScript(redis, "positions", "report_absences")
-        self._resume = LuaScript(redis, "positions", "resume")
+        self._resume = LuaBatch(redis, "positions", "resume")
 
     def report_absences(self, seconds_by_message: Mapping[ScanMessage, float]) -> None:
         """Records for how long each message will stay outside its work queue."""
@@ -76,7 +76,10 @@ class ResumingStore:
         unpublished = {fields[OUTBOX_FIELD.encode()] for _, fields in entries}
         return sorted(scan for task_id, scan in found.items() if task_id not in unpublished)
 
-    def resume(self, scan: QueuedScan) -> ResumeResult:
-        """Adds the scan to the outbox again."""
-        keys = {"task": task_key(scan.task_id), "outbox": OUTBOX}
-        return ResumeResult(self._resume(keys, steps=WORKER_STEPS, limit=MAX_RESUMPTIONS, **scan._asdict()).decode())
+    def resume_each(self, scans: Iterable[QueuedScan]) -> Iterator[tuple[QueuedScan, ResumeResult]]:
+        """Adds each scan to the outbox again, and yields it with the result."""
+        args = {"steps": WORKER_STEPS, "limit": MAX_RESUMPTIONS}
+        for batch in split_into_batches(scans):
+            calls = [({"task": task_key(scan.task_id), "outbox": OUTBOX}, args | scan._asdict()) for scan in batch]
+            for scan, result in zip(batch, self._resume(calls), strict=True):
+                yield scan, ResumeResult(result.decode())

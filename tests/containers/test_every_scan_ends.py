@@ -80,7 +80,7 @@ class Scenario:
 
     def cancel(self, names):
         for name in names:
-            if EndingStore(self.state, ttl_seconds=3600).cancel(self.ids[name]):
+            if list(EndingStore(self.state, ttl_seconds=3600).cancel_each([self.ids[name]])):
                 self.cancelled[name] = self.fragile.count_calls(name)
 
     def count_resumptions(self, name):

@@ -61,6 +61,12 @@ class Stores:
         with self.steps.lease(task_id, step, 0) as lease:
             return lease
 
+    def fail(self, task_id, reason):
+        return task_id in self.endings.fail_each({task_id: reason})
+
+    def cancel(self, task_id):
+        return task_id in self.endings.cancel_each([task_id])
+
     def age(self, task_id, seconds):
         """Changes the record as if this much time had passed."""
         key = task_key(task_id)
@@ -167,7 +173,7 @@ def test_running_delayed_and_failed_scans_are_in_no_queue(stores):
     stores.begin(running)
     for seconds in (600, 0):
         stores.resuming.report_absences({ScanMessage(delayed, 1): seconds})
-    stores.endings.fail(failed, Reason.INTERNAL)
+    stores.fail(failed, Reason.INTERNAL)
     stores.steps.finish(stores.begin(advanced), {}, [])
     assert [(scan.task_id, scan.position) for scan in stores.resuming.list_queued()] == [(advanced, 2)]
 
@@ -192,7 +198,7 @@ def test_input_is_deleted_50_minutes_after_the_scan_was_accepted(stores, picture
     assert stores.redis.ttl(photo_key(task_id)) <= INPUT_SECONDS
     stores.redis.hincrby(task_key(task_id), "created_at", -(INPUT_SECONDS - 300) * 1000)
     if state != "queued":
-        stores.endings.fail(task_id, Reason.INTERNAL)
+        stores.fail(task_id, Reason.INTERNAL)
     if state == "reopened":
         assert stores.reopening.reopen(task_id) is ReopenResult.REOPENED
     stores.search()
@@ -217,7 +223,7 @@ def test_scan_that_has_moved_is_not_resumed(stores):
     stores.age(task_id, 1)
     [seen] = stores.resuming.list_queued()
     stores.steps.release(stores.begin(task_id))
-    assert stores.resuming.resume(seen) is ResumeResult.MOVED
+    assert list(stores.resuming.resume_each([seen])) == [(seen, ResumeResult.MOVED)]
 
 
 def test_resumed_scan_is_expected_in_each_queue_again(stores):
@@ -266,13 +272,13 @@ def test_ending_scan_displaces_no_waiting_webhook(stores):
         for number in range(11_000):
             pipeline.xadd(WEBHOOKS, {"id": number})
         pipeline.execute()
-    stores.endings.fail(task_id, Reason.WAITED_TOO_LONG)
+    stores.fail(task_id, Reason.WAITED_TOO_LONG)
     assert stores.redis.xlen(WEBHOOKS) == 11_001
 
 
 def test_scan_with_a_callback_is_refused_while_too_many_webhooks_wait(stores):
     for _ in range(OUTBOX_MAX_ENTRIES):
-        stores.endings.fail(stores.accept(), Reason.WAITED_TOO_LONG)
+        stores.fail(stores.accept(), Reason.WAITED_TOO_LONG)
     with pytest.raises(OutboxFull):
         stores.accept()
     stores.accept(callback_url=None)
@@ -310,11 +316,11 @@ def test_record_of_an_earlier_release_is_kept_until_it_is_overdue(stores):
 def test_cancellation_is_final_even_for_a_running_step(stores, picture):
     task_id = stores.accept(**picture)
     lease = stores.begin(task_id)
-    assert stores.endings.cancel(task_id)
+    assert stores.cancel(task_id)
     cancelled = stores.read(task_id)
     stores.steps.wait(lease, 1, NOTICE, has_called=True, is_interrupted=False)
     stores.steps.finish(lease, {}, [{"status": "completed"}])
-    assert not stores.endings.cancel(task_id)
+    assert not stores.cancel(task_id)
     assert stores.reopening.reopen(task_id) is ReopenResult.EXPIRED
     assert stores.begin(task_id) is LeaseResult.FAILED
     assert (stores.read(task_id), stores.list_webhook_codes()) == (cancelled, ["cancelled"])
@@ -322,8 +328,8 @@ def test_cancellation_is_final_even_for_a_running_step(stores, picture):
 
 def test_cancellation_leaves_a_failed_scan_ready_for_a_retry(stores):
     task_id = stores.accept()
-    stores.endings.fail(task_id, Reason.INTERNAL)
-    assert not stores.endings.cancel(task_id)
+    stores.fail(task_id, Reason.INTERNAL)
+    assert not stores.cancel(task_id)
     assert stores.reopening.reopen(task_id) is ReopenResult.REOPENED
 
 
@@ -332,6 +338,6 @@ def test_cancellation_works_when_redis_is_full(stores):
     limit = stores.redis.config_get("maxmemory")["maxmemory"]
     stores.redis.config_set("maxmemory", 1)
     try:
-        assert [stores.endings.cancel(scan.task_id) for scan in stores.endings.list_unfinished()] == [True]
+        assert [stores.cancel(scan.task_id) for scan in stores.endings.list_unfinished()] == [True]
     finally:
         stores.redis.config_set("maxmemory", limit)

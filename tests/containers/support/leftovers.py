@@ -55,7 +55,7 @@ def remove_leftovers(application: Application) -> None:
 def _cancel_unfinished_scans(store: Redis) -> int:
     """Returns their number. The API would otherwise resume them during a later test."""
     endings = EndingStore(store, ttl_seconds=3600)
-    return sum(endings.cancel(scan.task_id) for scan in endings.list_unfinished())
+    return len(list(endings.cancel_each(scan.task_id for scan in endings.list_unfinished())))
 
 
 def _delete_scans_with_pending_rewards(store: Redis) -> None:

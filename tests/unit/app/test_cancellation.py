@@ -24,8 +24,10 @@ def store(environment, monkeypatch):
     [("--all", ""), ("--user minji", ""), ("--all --yes", "abc"), ("--user minji --yes", "bc"), ("--user= --yes", "")],
 )
 def test_only_selected_scans_are_cancelled_and_only_with_yes(store, typed, cancelled):
+    task_ids = []
+    store.cancel_each.side_effect = lambda selected: task_ids.extend(selected) or task_ids
     assert cancellation.main(typed.split()) == 0
-    assert [call.args[0] for call in store.cancel.call_args_list] == list(cancelled)
+    assert task_ids == list(cancelled)
 
 
 def test_dry_run_names_the_busiest_user_first(store, capsys):
@@ -34,7 +36,7 @@ def test_dry_run_names_the_busiest_user_first(store, capsys):
 
 
 def test_scan_that_has_ended_meanwhile_is_not_counted(store, capsys):
-    store.cancel.side_effect = [True, False, False]
+    store.cancel_each.return_value = ["a"]
     cancellation.main(["--all", "--yes"])
     assert capsys.readouterr().out.endswith("cancelled 1 scan\n")
 
@@ -46,6 +48,6 @@ def test_command_needs_exactly_one_selection(store, typed):
 
 
 def test_redis_outage_asks_for_another_run(store, capsys):
-    store.cancel.side_effect = RedisError
+    store.cancel_each.side_effect = RedisError
     assert cancellation.main(["--all", "--yes"]) == 1
     assert "run it again" in capsys.readouterr().err

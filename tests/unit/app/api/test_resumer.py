@@ -1,7 +1,7 @@
 """Tests which scans are resumed or failed. The container tests cover the Redis scripts."""
 
 from itertools import chain, repeat
-from unittest.mock import MagicMock, Mock, call, create_autospec
+from unittest.mock import MagicMock, Mock, create_autospec
 
 import pytest
 from prometheus_client import REGISTRY
@@ -64,7 +64,7 @@ def test_scan_resumes_only_if_it_is_missing_twice_without_moving(resumer, store)
     found, lost, moved, new = VISION
     store.list_queued.side_effect = [[found, lost, moved], [lost, new, moved._replace(since_ms=9)]]
     resumer.search()
-    store.resume.assert_called_once_with(lost)
+    store.resume_each.assert_called_once_with([lost])
 
 
 def test_workers_get_time_to_publish_and_to_report_before_a_scan_resumes(resumer, store, monkeypatch):
@@ -73,7 +73,7 @@ def test_workers_get_time_to_publish_and_to_report_before_a_scan_resumes(resumer
     monkeypatch.setattr(resumer_module, "_CONFIRM_SECONDS", "report")
     monkeypatch.setattr(resumer._stopping, "wait", steps.append)
     store.list_queued.side_effect = lambda: steps.append("list") or VISION[:1]
-    store.resume.side_effect = lambda _: steps.append("resume")
+    store.resume_each.side_effect = lambda _: steps.append("resume") or []
     resumer.search()
     assert steps == ["list", "publish", "report", "list", "publish", "resume"]
 
@@ -82,7 +82,7 @@ def test_stopped_resumer_resumes_nothing(resumer, store):
     store.list_queued.return_value = VISION
     resumer.stop()
     resumer.search()
-    store.resume.assert_not_called()
+    store.resume_each.assert_not_called()
 
 
 def test_idle_search_does_not_connect_to_the_broker(resumer, store):
@@ -97,7 +97,7 @@ def test_scan_counts_as_abandoned_only_if_it_has_not_ended_meanwhile(resumer, st
     before = REGISTRY.get_sample_value("scans_abandoned_total")
     store.list_queued.return_value = []
     endings.list_unfinished.return_value = [UnfinishedScan("old", "u1", is_overdue=True, waits_for_model=False)]
-    endings.fail.return_value = has_failed
+    endings.fail_each.return_value = ["old"] if has_failed else []
     resumer.search()
     assert REGISTRY.get_sample_value("scans_abandoned_total") - before == has_failed
 
@@ -109,10 +109,10 @@ def test_lost_scan_is_counted_if_resumed_and_failed_if_exhausted(resumer, store,
 
     before = count_resumed()
     store.list_queued.return_value = VISION[:1]
-    store.resume.return_value = result
+    store.resume_each.return_value = [(VISION[0], result)]
     resumer.search()
     assert count_resumed() - before == (result is ResumeResult.RESUMED)
-    assert endings.fail.call_args_list == [call("vision-0", "undeliverable")] * (result is ResumeResult.EXHAUSTED)
+    endings.fail_each.assert_called_with({"vision-0": "undeliverable"} if result is ResumeResult.EXHAUSTED else {})
 
 
 def test_overdue_scans_fail_while_the_broker_is_unavailable(resumer, store, endings):
@@ -125,8 +125,8 @@ def test_overdue_scans_fail_while_the_broker_is_unavailable(resumer, store, endi
     resumer_module.open_connection.side_effect = ConnectionRefusedError
     with pytest.raises(ConnectionRefusedError):
         resumer.search()
-    assert endings.fail.call_args_list == [call("queued", "waited_too_long"), call("waiting", "model_unavailable")]
-    store.resume.assert_not_called()
+    endings.fail_each.assert_called_once_with({"queued": "waited_too_long", "waiting": "model_unavailable"})
+    store.resume_each.assert_not_called()
 
 
 def test_thread_survives_errors_and_searches_only_with_the_claim(resumer, store, endings):
