@@ -7,6 +7,7 @@ appendonly yes
 appendfsync always
 save ""
 rdbcompression no
+stream-node-max-entries 1
 auto-aof-rewrite-min-size 268435456
 maxmemory 671088640
 maxmemory-policy noeviction

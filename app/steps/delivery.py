@@ -10,8 +10,6 @@ nothing, because Redis can lose writes.
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
-from redis import RedisError
-
 from app import topology
 
 
@@ -30,8 +28,5 @@ class StepDelivery:
             self.is_carried_on = True
 
     def may_acknowledge(self, has_ended: Callable[[str], bool]) -> bool:
-        """Applies the rule. A step that succeeds, retries or defers needs no call to ``has_ended``."""
-        try:
-            return self.is_carried_on or self.has_completed_scan or has_ended(self.scan_id)
-        except RedisError:
-            return False
+        """Applies the rule. A step that succeeds, retries or defers needs no call to ``has_ended``, which may raise."""
+        return self.is_carried_on or self.has_completed_scan or has_ended(self.scan_id)

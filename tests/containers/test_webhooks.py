@@ -2,6 +2,8 @@
 
 import json
 import ssl
+import subprocess
+import sys
 import threading
 import uuid
 from base64 import b64decode
@@ -17,9 +19,10 @@ from app.state.record import WEBHOOKS as STREAM
 from app.state.record import hash_user, user_webhooks_key
 from app.state.webhook_keys import KEEP_SECONDS, WebhookKeyStore
 from tests.common.clients import Broker, Json, ModelControl, Scans, wait_for
+from tests.common.releases import LAST_RELEASE
 from tests.common.rewards import CAN, CELERY, task_body
 from tests.common.servers import LocalServer
-from tests.containers.support.application import HOST_NAME, REWARDS, WEBHOOKS, Application
+from tests.containers.support.application import API, HOST_NAME, REWARDS, WEBHOOKS, Application
 
 pytestmark = pytest.mark.privileged
 """The receiver listens on port 443."""
@@ -179,6 +182,49 @@ def test_erasure_stops_waiting_and_dead_lettered_webhooks(
     assert "1 dead letters retried" in application.exec(REWARDS, *tool).stdout
     wait_for("the dead letter to be dropped", lambda: count_dropped(application) == dropped + 2)
     assert (len(receiver.of(dead)), receiver.of(waiting), broker.messages(DEAD)) == (1, [], [])
+
+
+def find_in_redis_files(application: Application, *texts: str) -> list[str]:
+    """Rewrites Redis' files, and returns the texts that are still in them."""
+    script = 'REDISCLI_AUTH=$REDIS_PASSWORD sh /etc/eco2/redis-rewrite.sh && grep -rhoaF "$0" /data'
+    found = application.exec("redis", "sh", "-c", script, "\n".join(texts)).stdout.splitlines()
+    return [text for text in texts if text in found]
+
+
+def test_erased_webhook_leaves_redis_files_while_its_neighbours_wait(scans: Scans, application: Application) -> None:
+    """The entries are pending for another relay, so this API does not publish them."""
+    users = [f"user-{uuid.uuid4().hex}" for _ in range(3)]
+    with application.redis() as store:
+        waiting = store.pipeline()
+        for user in users:
+            waiting.xadd(STREAM, plain_webhook(user))
+        *entry_ids, _ = waiting.xreadgroup("relay", "test", {STREAM: ">"}).execute()
+        try:
+            erase(scans, users[1])
+            assert find_in_redis_files(application, *users) == users[::2]
+        finally:
+            store.xdel(STREAM, *entry_ids)
+            store.xack(STREAM, "relay", *entry_ids)
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("clean_queues")
+def test_webhooks_of_the_last_release_are_erased_or_sent_after_a_broker_outage(
+    scans: Scans, receiver: Receiver, application: Application
+) -> None:
+    users = [f"user-{uuid.uuid4().hex}" for _ in range(3)]
+    cancel = [sys.executable, "-m", "app.cancellation", "--all", "--yes"]
+    variables = application.local_variables(API)
+    with application.healthy_afterwards(), application.without("rabbitmq"):
+        first, erased, last = (submit(scans, user) for user in users)
+        subprocess.run(cancel, cwd=LAST_RELEASE.root, env=variables, check=True)
+        assert find_in_redis_files(application, *users) == users
+        erase(scans, users[1])
+        # Only the webhook has the scan's ID in this form.
+        documents = [f'"task_id":"{task_id}"' for task_id in (first, erased, last)]
+        assert find_in_redis_files(application, *users, *documents) == [*users[::2], *documents[::2]]
+    wait_for("the other webhooks", lambda: receiver.of(first) and receiver.of(last))
+    assert receiver.of(erased) == []
 
 
 def test_relay_gets_no_key_for_an_entry_that_an_erasure_has_deleted(scans: Scans, application: Application) -> None:

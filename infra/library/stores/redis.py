@@ -127,6 +127,8 @@ def build_redis_directives(memory: str) -> dict[str, object]:
         "save": '""',
         # A rewrite copies each page that changes meanwhile, so a shorter one needs less memory.
         "rdbcompression": "no",
+        # A deleted entry of a stream survives rewrites for as long as its node has another entry.
+        "stream-node-max-entries": 1,
         # With Redis' default of 64 MB, a load of 2 MB/s would trigger a rewrite every 30 s, which delays clients.
         "auto-aof-rewrite-min-size": min(max_memory, _REWRITE_BYTES),
         "maxmemory": max_memory,

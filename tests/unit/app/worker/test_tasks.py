@@ -248,11 +248,20 @@ def test_step_that_lost_its_lease_is_deferred(celery, broker, vision, store):
     assert [sent.place for sent in broker.sent] == [(TASK.ladder[0].name, TASK.queue)]
 
 
-@pytest.mark.parametrize(("has_ended", "end"), [(True, "acknowledged"), (False, "rejected"), (RedisError, "rejected")])
+@pytest.mark.parametrize(("has_ended", "end"), [(True, "acknowledged"), (False, "rejected")])
 def test_ignored_step_is_acknowledged_only_if_its_scan_has_ended(celery, vision, classify, store, has_ended, end):
     classify.side_effect = Ignore
     store.has_ended = Mock(side_effect=[has_ended])
     assert work(celery, vision.delivered()) == end
+
+
+@pytest.mark.parametrize("error", [RedisError, ValueError])
+def test_failed_check_after_a_step_requeues_its_message(celery, vision, store, caplog, error):
+    store.beginning, store.erased = LeaseResult.GONE, True
+    store.has_ended = Mock(side_effect=[error, True])
+    assert [work(celery, vision.delivered()) for _ in range(2)] == ["requeued", "acknowledged"]
+    assert "cannot check whether its scan has ended" in caplog.text
+    assert "dead-lettering" not in caplog.text
 
 
 def test_step_without_a_next_step_is_dead_lettered(celery, broker, classify, caplog):
