@@ -18,8 +18,10 @@ from app.model_client.availability import Availability
 from app.model_client.complaint import SentRequest, read_provider_error
 from app.model_client.content import find_json_objects, find_leading_object, get_content_text
 from app.model_client.errors import OUTAGES, Action, CallFailed, Cause, Decision
+from app.model_client.hold import Holds
 from app.model_client.transport import ConnectionLost, HttpTransport, encode_basic_auth
 from app.runtime.caching import cache
+from app.runtime.logs import current_task_id
 from app.tracing import names
 from app.tracing.spans import start_span
 
@@ -132,6 +134,7 @@ class ModelClient:
         self._timeout_seconds = timeout_seconds
         self._fields = dict(request_fields or {})
         self._availability = Availability()
+        self._holds = Holds()
         self._refused_formats: dict[tuple[str, str], int] = {}
         """How many of the response formats to skip, by model and form."""
 
@@ -148,7 +151,8 @@ class ModelClient:
         # No trace context is sent, because the endpoint may belong to a third party.
         with start_span("ask the model", SpanKind.CLIENT, {names.STEP: name}) as traced:
             try:
-                completion = self._request_with_probes(model, name, messages, answer, probe)
+                with self._holds.admit((model, name), current_task_id.get()):
+                    completion = self._request_with_probes(model, name, messages, answer, probe)
                 self._availability.record_answer(model, has_fetched=bool(SentRequest(messages, "").picture_urls))
                 answered = completion.read_answer(answer)
             except CallFailed as failure:
@@ -248,6 +252,7 @@ class ModelClient:
         """Sends one request. ``deadline`` is the deadline on the monotonic clock."""
         merged = request | {"stream": False} | self._fields  # Some gateways stream by default.
         fields = {field: value for field, value in merged.items() if value is not None}
+        self._holds.count_request()
         try:
             response, body = self._endpoint.post(
                 json.dumps(fields, ensure_ascii=False).encode(), deadline, _ANSWER_BYTES + 1

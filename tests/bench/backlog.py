@@ -24,12 +24,14 @@ from amqp import Message
 from app import topology
 from app.domain.rewards import Classification, RewardRequest
 from app.rules import RECYCLABLE
-from app.state.record import task_key
+from app.state.record import photo_key, task_key
 from eco2._base.console import say
+from tests.bench.photo import photo
 from tests.common.clients import ROOT, wait_for
 from tests.common.processes import frozen, group_seconds, process_seconds
-from tests.common.rewards import CELERY, celery_headers, submit_until_accepted, task_body
-from tests.containers.support.application import REWARDS, WORKER, Application, instance_name
+from tests.common.rewards import CELERY, celery_headers, task_body
+from tests.containers.support.application import API, REWARDS, WORKER, Application, instance_name
+from tests.containers.support.fragile_model import HARMLESS
 
 SCANS = 500
 WAITING_REWARDS = 1000
@@ -51,16 +53,23 @@ class ThrottledApplication(Application):
 
 def measure_new_worker(application: Application) -> Figures:
     """Compares the CPU time of a worker's first scans with that of its next ones. Its startup does not count."""
-    application.suspend_search_for_lost_messages()
-    application.stop(WORKER)
-    submit_until_accepted(application.scans, str(uuid.uuid4()))
-    with application.amqp() as connection:
-        template = wait_for(
-            "a message", lambda: connection.default_channel.basic_get(topology.VISION.queue, no_ack=True)
-        )
+    template = take_template(application)
     with _run_worker(application) as worker, application.model.set(vision_seconds=0.5, answer_seconds=1.0):
         first, following = (_measure_scans(application, worker, template) for _ in range(2))
     return {"first scans, CPU s": first, "next scans, CPU s": following, "ratio": first / following}
+
+
+def take_template(application: Application) -> Message:
+    """Returns the first message of a scan with a photo. Stops scan-worker, and the API, which would resume the scan."""
+    application.stop(WORKER)
+    with tempfile.NamedTemporaryFile(suffix=".jpg") as file:
+        Path(file.name).write_bytes(photo())
+        application.scans.submit(Path(file.name))
+    with application.amqp() as connection:
+        channel = connection.default_channel
+        template = wait_for("a message", lambda: channel.basic_get(topology.VISION.queue, no_ack=True))
+    application.stop(API)
+    return template
 
 
 @contextmanager
@@ -84,25 +93,35 @@ def _run_worker(application: Application) -> Iterator[int]:
 
 def _measure_scans(application: Application, worker: int, template: Message) -> float:
     """Returns the CPU seconds in which the worker completes copies of a scan, which all arrive at once."""
-    waiting = [str(uuid.uuid4()) for _ in range(SCANS)]
+    before = process_seconds(worker)
+    with frozen([worker]):
+        waiting = publish_copies(application, template, SCANS)
 
     def have_completed() -> bool:
         while waiting and store.hget(task_key(waiting[-1]), "status") == "completed":
             waiting.pop()
         return not waiting
 
-    with application.redis() as store, application.amqp() as connection:
-        copies = store.pipeline()
-        for scan_id in waiting:
-            copies.copy(task_key(template.headers["id"]), task_key(scan_id)).hset(task_key(scan_id), "id", scan_id)
-        copies.execute()
-        channel = connection.default_channel
-        before = process_seconds(worker)
-        with frozen([worker]):
-            for scan_id in waiting:
-                channel.basic_publish(_copy_message(template, scan_id), topology.VISION.exchange, topology.VISION.queue)
+    with application.redis() as store:
         wait_for("the scans", have_completed, 3 * TIMEOUT_SECONDS, every_seconds=1)
     return process_seconds(worker) - before
+
+
+def publish_copies(application: Application, template: Message, count: int) -> list[str]:
+    """Stores and publishes copies of a scan, and returns their IDs. A ``FragileModel`` knows them by their questions."""
+    scan_ids = [str(uuid.uuid4()) for _ in range(count)]
+    original = template.headers["id"]
+    with application.redis() as store, application.amqp() as connection:
+        copies = store.pipeline()
+        for number, scan_id in enumerate(scan_ids):
+            copies.copy(task_key(original), task_key(scan_id))
+            copies.copy(photo_key(original), photo_key(scan_id))
+            copies.hset(task_key(scan_id), mapping={"id": scan_id, "user_input": f"scan-{HARMLESS}-{number}"})
+        copies.execute()
+        channel = connection.default_channel
+        for scan_id in scan_ids:
+            channel.basic_publish(_copy_message(template, scan_id), topology.VISION.exchange, topology.VISION.queue)
+    return scan_ids
 
 
 def _copy_message(template: Message, scan_id: str) -> Message:
