@@ -162,6 +162,14 @@ class ModelClient:
             traced.set_outcome("answered")
             return answered
 
+    def raise_if_held(self, *, model: str, name: str) -> None:
+        """Raises ``CallFailed`` if ``complete`` would hold the call back, so that its messages need not be built."""
+        try:
+            self._holds.raise_if_held((model, name))
+        except CallFailed as failure:
+            self._availability.record_failure(model, failure)
+            raise
+
     def request_completion(
         self, *, model: str, name: str, messages: Sequence[Message], answer: type[BaseModel]
     ) -> Completion:

@@ -31,6 +31,8 @@ Key = tuple[str, str]
 
 @dataclass
 class _Hold:
+    """How held calls fail, and the monotonic times of the trials."""
+
     decision: Decision
     detail: str
     next_trial: float
@@ -73,8 +75,9 @@ class Holds:
         with self._changed:
             calls = self._calls.setdefault(key, _Calls())
             self._wait_for_trial(calls)
+            self.raise_if_held(key)
             if calls.hold:
-                _start_trial(calls.hold)
+                calls.hold.trial_end = time.monotonic() + TRIAL_SECONDS
             calls.running.add(number := next(self._numbers))
         self._attempt.requests = 0
         failure = None
@@ -86,10 +89,16 @@ class Holds:
         finally:
             with self._changed:
                 calls.running.remove(number)
-                if failure and _applies_to_all(failure.decision):
+                if failure and failure.decision.cause in _COMMON_CAUSES:
                     self._record_refusal(calls, failure, scan_id, number)
                 else:
                     self._end_hold(calls)
+
+    def raise_if_held(self, key: Key) -> None:
+        """Raises ``CallFailed`` during the pause between two trials."""
+        calls = self._calls.get(key)
+        if calls and (hold := calls.hold) and time.monotonic() < hold.next_trial:
+            raise CallFailed(hold.decision, hold.detail)
 
     def count_request(self) -> None:
         """Counts a request of this thread's call, which may also send probes or try several formats."""
@@ -118,15 +127,3 @@ class Holds:
         calls.refused.clear()
         calls.hold = None
         self._changed.notify_all()
-
-
-def _start_trial(hold: _Hold) -> None:
-    """Raises ``CallFailed`` if no trial is due."""
-    now = time.monotonic()
-    if now < hold.next_trial:
-        raise CallFailed(hold.decision, hold.detail)
-    hold.trial_end = now + TRIAL_SECONDS
-
-
-def _applies_to_all(decision: Decision) -> bool:
-    return decision.cause in _COMMON_CAUSES

@@ -4,7 +4,8 @@ The model recognises the thing and words the reply. The steps and the warnings a
 """
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from datetime import UTC, datetime
 from typing import Any
 
@@ -37,10 +38,16 @@ _EARLY_ADVICE = {"name", "category", "emergency", "safety_steps", "disposal_step
 
 def ask_model(name: str, form: str, answer: type[AnswerForm], messages: Sequence[Message]) -> AnswerForm:
     """Asks the model ``name`` for an answer in the given form. Raises ``StepFailed``."""
-    try:
+    with _as_step_failure():
         return clients.models().client.complete(
             model=name, name=form, messages=messages, answer=answer, probe=must_probe.get()
         )
+
+
+@contextmanager
+def _as_step_failure() -> Iterator[None]:
+    try:
+        yield
     except CallFailed as error:
         reason = Reason.MODEL_REJECTED if error.decision == FAIL else Reason.MODEL_UNAVAILABLE
         raise StepFailed(reason, str(error), error.decision) from error
@@ -53,8 +60,12 @@ def serialize_prompt_data(document: Mapping[str, Any]) -> str:
 
 def classify_photo(scan_id: str, inputs: StepInput) -> StepOutcome:
     """Classifies the photo. Clients see the classification and its advice as the scan's partial result."""
+    models = clients.models()
+    with _as_step_failure():
+        # Building the messages may download and decode the picture.
+        models.client.raise_if_held(model=models.vision, name=CLASSIFICATION_FORM)
     messages = _build_vision_messages(inputs)
-    answer = ask_model(clients.models().vision, CLASSIFICATION_FORM, WasteClassification, messages)
+    answer = ask_model(models.vision, CLASSIFICATION_FORM, WasteClassification, messages)
     output: dict[str, Any] = {
         "classification": answer.model_dump(include={"major_category", "middle_category", "minor_category"}),
         "situation_tags": answer.situation_tags,

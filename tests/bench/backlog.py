@@ -108,7 +108,7 @@ def _measure_scans(application: Application, worker: int, template: Message) -> 
 
 
 def publish_copies(application: Application, template: Message, count: int) -> list[str]:
-    """Stores and publishes copies of a scan, and returns their IDs. A ``FragileModel`` knows them by their questions."""
+    """Stores and publishes copies of a scan, and returns their IDs. Their questions name them to a model."""
     scan_ids = [str(uuid.uuid4()) for _ in range(count)]
     original = template.headers["id"]
     with application.redis() as store, application.amqp() as connection:

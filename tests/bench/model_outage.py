@@ -7,11 +7,13 @@ It needs Linux and root, to read the CPU times.
 
 import argparse
 import math
+import re
 import statistics
 import tempfile
 import time
 from collections.abc import Callable
 from contextlib import redirect_stdout
+from functools import partial
 from io import StringIO
 from pathlib import Path
 
@@ -26,7 +28,7 @@ from tests.common.processes import group_seconds, process_seconds
 from tests.common.releases import Release
 from tests.containers.support.application import APP_SERVICES, GATEWAY, WEBHOOKS, WORKER, Application, instance_name
 from tests.containers.support.fragile_model import FragileModel, Front
-from tests.containers.support.local_services import run_locally
+from tests.containers.support.local_services import LocalService, run_locally
 
 TIMEOUT_SECONDS = 600
 
@@ -45,12 +47,13 @@ def measure(application: Application, template: Message, root: Path, arguments: 
 
         def wait_for_all(what: str, has_happened: Callable[[str], object]) -> None:
             for scan_id in scan_ids:
-                wait_for(what, lambda key=task_key(scan_id): has_happened(key), TIMEOUT_SECONDS, every_seconds=1)
+                wait_for(what, partial(has_happened, task_key(scan_id)), TIMEOUT_SECONDS, every_seconds=1)
 
         wait_for_all("the scans to wait", lambda key: store.hexists(key, "waiting"))
         broker, redis = (application.processes(service)[0] for service in ("rabbitmq", "redis"))
         counters = {
             "calls per minute": lambda: model.refused,
+            "waits per minute": lambda: _count_waits(worker),
             "worker, CPU s per minute": lambda: process_seconds(worker.process.pid),
             "broker, CPU s per minute": lambda: group_seconds(broker),
             "Redis, CPU s per minute": lambda: group_seconds(redis),
@@ -67,6 +70,11 @@ def measure(application: Application, template: Message, root: Path, arguments: 
         "last scan resumes, s": max(resumed),
         "all have completed, s": completed,
     }
+
+
+def _count_waits(worker: LocalService) -> float:
+    metrics = httpx.get(f"{worker.url}/metrics", timeout=TIMEOUT_SECONDS).text
+    return sum(map(float, re.findall(r'^scan_tasks_ended_total\{end="told_to_wait".* (\S+)$', metrics, re.MULTILINE)))
 
 
 def _measure_per_minute(counters: dict[str, Callable[[], float]], seconds: float) -> Figures:

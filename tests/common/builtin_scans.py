@@ -26,6 +26,9 @@ class StoredScan(NamedTuple):
 class _Model:
     seen: Recognition
 
+    def raise_if_held(self, **_: object) -> None:
+        """Holds no call back."""
+
     def complete(self, *, name: str, messages: Sequence[Message], answer: type[AnswerForm], **_: object) -> AnswerForm:
         if name == chain.CLASSIFICATION_FORM:
             return answer.model_validate(answers.build_classification_answer(self.seen))

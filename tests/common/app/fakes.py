@@ -62,6 +62,9 @@ class FakeModel:
         self._answers = list(answers)
         self.calls: list[dict[str, Any]] = []
 
+    def raise_if_held(self, *, model: str, name: str) -> None:
+        """Holds no call back."""
+
     def complete(
         self, *, model: str, name: str, messages: Sequence[Message], answer: type[AnswerForm], probe: bool
     ) -> AnswerForm:

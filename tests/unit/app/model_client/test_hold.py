@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from types import SimpleNamespace
+from unittest.mock import patch
 from uuid import uuid4
 
 import pytest
@@ -16,7 +17,11 @@ from app.model_client.chat import ModelClient
 from app.model_client.errors import Action, CallFailed, Decision
 from app.model_client.hold import PAUSE_SECONDS, REFUSED_SCANS, TRIAL_SECONDS
 from app.runtime.logs import current_task_id
-from tests.unit.app.model_client.test_servers import HELLO, Endpoint, Json, Reply, Response, answer, connect, refusal
+from app.state.record import Reason
+from app.steps import chain
+from app.steps.running import StepFailed
+from tests.common.app.fakes import STEP_INPUT, run_with_model
+from tests.common.app.model_endpoint import HELLO, Endpoint, Json, Reply, Response, answer, connect, refusal
 
 DOWN = refusal(503, "Unavailable.")
 PATIENT_SECONDS = 30
@@ -177,6 +182,15 @@ def test_slow_trial_ends_the_hold(client: ModelClient, endpoint: Endpoint, clock
     with running_call(client, endpoint, answer(HELLO)) as trial:
         clock.now += TRIAL_SECONDS
         assert (ask(client), trial.done()) == (None, False)
+
+
+def test_held_step_does_not_download_its_picture(client: ModelClient) -> None:
+    for _ in range(REFUSED_SCANS):
+        ask(client, "eyes", chain.CLASSIFICATION_FORM)
+    with patch.object(chain, "picture_url") as picture_url, pytest.raises(StepFailed) as raised:
+        run_with_model(chain.classify_photo, client, STEP_INPUT)
+    assert (raised.value.reason, raised.value.decision.action) == (Reason.MODEL_UNAVAILABLE, Action.HOLD)
+    picture_url.assert_not_called()
 
 
 def test_held_calls_keep_the_alerts_firing(client: ModelClient, endpoint: Endpoint) -> None:

@@ -4,11 +4,10 @@ import json
 from collections.abc import Callable, Mapping
 from contextlib import closing, suppress
 from types import SimpleNamespace
-from typing import Any
 
 import pytest
 from prometheus_client import REGISTRY
-from pydantic import BaseModel, ValidationError
+from pydantic import ValidationError
 
 from app import clients
 from app.model_client import availability, chat, transport
@@ -21,40 +20,7 @@ from app.model_client.errors import (
 )
 from app.model_client.trial import TrialFailed, try_models
 from app.settings import ScanWorkerSettings
-
-Json = dict[str, Any]
-Response = tuple[int, Json]
-HELLO = '{"text": "hello"}'
-
-
-class Reply(BaseModel):
-    text: str
-
-
-class Endpoint:
-    """Replaces the transport. ``respond`` maps a request to its response."""
-
-    respond: Callable[[Json], Response]
-
-    def __init__(self) -> None:
-        self.requests: list[Json] = []
-        self.deadlines: list[float] = []
-
-    def post(self, document: bytes, deadline: float, _: int) -> tuple[Any, bytes]:
-        self.deadlines.append(deadline)
-        self.requests.append(json.loads(document))
-        status, body = self.respond(self.requests[-1])
-        return SimpleNamespace(status=status, getheader=lambda _: None), json.dumps(body).encode()
-
-    def close(self) -> None: ...
-
-    def always(self, response: Response | Exception) -> None:
-        def respond(_: Json) -> Response:
-            if isinstance(response, Exception):
-                raise response
-            return response
-
-        self.respond = respond
+from tests.common.app.model_endpoint import HELLO, Endpoint, Json, Reply, Response, answer, connect, refusal
 
 
 @pytest.fixture
@@ -62,18 +28,6 @@ def endpoint(monkeypatch: pytest.MonkeyPatch) -> Endpoint:
     endpoint = Endpoint()
     monkeypatch.setattr(chat, "HttpTransport", lambda *_: endpoint)
     return endpoint
-
-
-def answer(content: str | None, end: str = "stop", usage: object = None, **message: str) -> Response:
-    return 200, {"choices": [{"message": {"content": content, **message}, "finish_reason": end}], "usage": usage}
-
-
-def refusal(status: int, message: str, **fields: str) -> Response:
-    return status, {"error": {"message": message, **fields}}
-
-
-def connect(**fields: object) -> ModelClient:
-    return ModelClient(base_url="http://model/v1", api_key="", timeout_seconds=30, request_fields=fields)
 
 
 def ask(client: ModelClient, model: str = "m") -> str:
