@@ -54,7 +54,9 @@ class BaseTask(Task):
             raise reason
         if not self.request.is_eager:
             self.signature_from_request(countdown=reason.seconds).apply_async()
-        raise Ignore from reason
+        # Celery formats the tracebacks of all causes and discards the text, which costs more than the rest of a wait.
+        reason.__cause__ = reason.__context__ = None
+        raise Ignore from reason.with_traceback(None)
 
     def signature_from_request(self, *args: Any, **options: Any) -> Signature:
         """Returns a signature that repeats this call. It omits the route by which the message happened to arrive."""

@@ -20,6 +20,7 @@ Scrape = dict[str, str]
 """The value of each series at one time."""
 
 _SAMPLE = re.compile(r"^(scan_model_\w+)\{(.*)\} (\S+)$", re.MULTILINE)
+_WAITS = re.compile(r'^scan_tasks_ended_total\{end="told_to_wait".* (\S+)$', re.MULTILINE)
 _FIRST_FIRING = f'min by (alertname) (min_over_time(timestamp(ALERTS{{alertstate="firing"}})[1h:{INTERVAL_SECONDS}s]))'
 
 
@@ -38,6 +39,11 @@ def scrape(workers: Sequence[LocalService], seconds: int) -> list[Scrape]:
                 }
             )
     return scrapes
+
+
+def count_waits(worker: LocalService) -> float:
+    """Returns how often the worker has told a step to wait, with or without a call."""
+    return sum(map(float, _WAITS.findall(httpx.get(f"{worker.url}/metrics", timeout=120).text)))
 
 
 def describe_alerts(scrapes: Sequence[Scrape]) -> str:

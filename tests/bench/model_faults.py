@@ -26,7 +26,7 @@ import httpx
 import yaml
 
 from app import topology
-from tests.bench.model_alerts import describe_alerts, scrape
+from tests.bench.model_alerts import count_waits, describe_alerts, scrape
 from tests.common.clients import ROOT, Broker, Scans, wait_for
 from tests.common.releases import Release
 from tests.common.rewards import CAN
@@ -151,6 +151,13 @@ def fail_at_random(lane: Lane) -> str:
     return f"{ends}, at most {pause:.0f} s between a step's calls"
 
 
+def refuse_at_random(lane: Lane) -> str:
+    lane.model.reset(Front.NOTHING, error_share=0.3, error_status=503)
+    lane.submit(40)
+    ends = lane.finish()
+    return f"{ends}, {len(lane.model.calls)} calls, {sum(map(count_waits, lane.workers)):.0f} waits"
+
+
 def limit_slots(lane: Lane) -> str:
     lane.model.reset(Front.NOTHING, call_seconds=5, slots=4)
     lane.submit(40)
@@ -241,6 +248,7 @@ CASES: dict[str, Callable[[Lane], str]] = {
     "restarts twice under 100 calls of 10 s": partial(restart, scans=100),
     "restarts three times under 16 calls of 10 s": partial(restart, scans=16, times=3),
     "answers 10% of calls with 502": fail_at_random,
+    "answers 30% of calls with 503": refuse_at_random,
     "has 4 slots, and answers 429 above them": limit_slots,
     "crashes on one photo of 11, which a proxy reports as 500": partial(crash_on_one_photo, front=Front.VAGUE_PROXY),
     **{

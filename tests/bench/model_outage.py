@@ -7,7 +7,6 @@ It needs Linux and root, to read the CPU times.
 
 import argparse
 import math
-import re
 import statistics
 import tempfile
 import time
@@ -23,12 +22,13 @@ from amqp import Message
 from app.state.record import task_key
 from eco2._base.console import say
 from tests.bench.backlog import Figures, publish_copies, take_template
+from tests.bench.model_alerts import count_waits
 from tests.common.clients import ROOT, wait_for
 from tests.common.processes import group_seconds, process_seconds
 from tests.common.releases import Release
 from tests.containers.support.application import APP_SERVICES, GATEWAY, WEBHOOKS, WORKER, Application, instance_name
 from tests.containers.support.fragile_model import FragileModel, Front
-from tests.containers.support.local_services import LocalService, run_locally
+from tests.containers.support.local_services import run_locally
 
 TIMEOUT_SECONDS = 600
 
@@ -53,7 +53,7 @@ def measure(application: Application, template: Message, root: Path, arguments: 
         broker, redis = (application.processes(service)[0] for service in ("rabbitmq", "redis"))
         counters = {
             "calls per minute": lambda: model.refused,
-            "waits per minute": lambda: _count_waits(worker),
+            "waits per minute": lambda: count_waits(worker),
             "worker, CPU s per minute": lambda: process_seconds(worker.process.pid),
             "broker, CPU s per minute": lambda: group_seconds(broker),
             "Redis, CPU s per minute": lambda: group_seconds(redis),
@@ -70,11 +70,6 @@ def measure(application: Application, template: Message, root: Path, arguments: 
         "last scan resumes, s": max(resumed),
         "all have completed, s": completed,
     }
-
-
-def _count_waits(worker: LocalService) -> float:
-    metrics = httpx.get(f"{worker.url}/metrics", timeout=TIMEOUT_SECONDS).text
-    return sum(map(float, re.findall(r'^scan_tasks_ended_total\{end="told_to_wait".* (\S+)$', metrics, re.MULTILINE)))
 
 
 def _measure_per_minute(counters: dict[str, Callable[[], float]], seconds: float) -> Figures:
