@@ -8,9 +8,9 @@ export function parameters() {
   return new URLSearchParams(location.hash.slice(1));
 }
 
-/** Returns the `name` and the `case` that a search has added to the address of an item. */
+/** Returns the query `q` that a search has added to the address of an item. Older links have `name` and `case`. */
 export function matchParameters() {
-  return Object.fromEntries([...parameters()].filter(([key]) => ["name", "case"].includes(key)));
+  return Object.fromEntries([...parameters()].filter(([key]) => ["q", "name", "case"].includes(key)));
 }
 
 /** Returns the words for which the current item is only a guess, or "" if it is no guess. */
@@ -24,7 +24,7 @@ export function addressOfScan({ taskId, key }) {
 }
 
 /** Returns the fragment of a view. Without parameters, that is the current scan. */
-export function addressOf(view = {}) {
-  const entries = Object.entries({ ...view, scan: parameters().get("scan") });
+export function addressOf(view = {}, scan = parameters().get("scan")) {
+  const entries = Object.entries({ ...view, scan });
   return `#${new URLSearchParams(entries.filter(([, value]) => value !== null && value !== undefined))}`;
 }

@@ -1,7 +1,8 @@
 /** Shows the advice of a scan or of a chosen item: warnings, steps, cases, the rule's sources and other guesses. */
 
-import { addressOf, guessedWords } from "/web/address.js";
+import { addressOf, guessedWords, parameters } from "/web/address.js";
 import { readRule } from "/web/client.js";
+import { findCorrection } from "/web/corrections.js";
 import { $, element, fillList, fillSection, itemLink } from "/web/elements.js";
 import { isNotice, showEmergency, splitSteps } from "/web/emergency.js";
 import { texts } from "/web/texts.js";
@@ -46,11 +47,11 @@ function isQuestion({ rule, guesses = [], situation_tags: tags = [] }) {
 
 function showCorrection(advice) {
   const { guesses = [] } = advice;
-  const asks = isQuestion(advice);
+  const asks = isQuestion(advice) && !findCorrection(parameters().get("scan"));
   $("correction-title").textContent = asks ? texts.result.maybe : texts.result.wrong;
   $("correction").className = asks ? "card" : "compact";
   $("guesses").classList.toggle("items", asks);
-  fillList("guesses", (asks ? guesses : guesses.slice(0, ALTERNATIVES)).map(itemLink));
+  fillList("guesses", (isQuestion(advice) ? guesses : guesses.slice(0, ALTERNATIVES)).map(itemLink));
   $("correct").href = addressOf({ search: guessedWords() });
 }
 

@@ -35,7 +35,7 @@ export async function send({ photo, question, user, key }) {
   body.append("image", blobOf(photo), "photo");
   if (question) body.append("user_input", question);
   const headers = { ...headersOf(user), "Idempotency-Key": key };
-  return (await ask("/classify/async", SEND_TIMEOUT_MS, { method: "POST", headers, body })).task_id;
+  return (await ask("/classify/async", SEND_TIMEOUT_MS, { method: "POST", headers, body }, "tooSlow")).task_id;
 }
 
 /** Returns a scan's status in the page's language. Throws `Failure`, of the kind "expired" if the scan is unknown. */
@@ -63,7 +63,7 @@ export function searchItems(query) {
   return ask(`/items?${new URLSearchParams({ q: query, limit: MAX_MATCHES })}`, READ_TIMEOUT_MS);
 }
 
-/** Returns the advice for an item. `query` may have `name` and `case` of a match. Throws `Failure`. */
+/** Returns the advice for an item. `query` has the parameters that select a search's match. Throws `Failure`. */
 export function readItem(item, query = {}) {
   return ask(`/items/${encodeURIComponent(item)}?${new URLSearchParams(query)}`, READ_TIMEOUT_MS);
 }
@@ -106,19 +106,21 @@ function abortAfter(ms) {
   return controller.signal;
 }
 
-async function ask(path, timeoutMs, options = {}) {
+/** `timeoutKind` is the kind of the failure if the page or the server stops waiting for the request. */
+async function ask(path, timeoutMs, options = {}, timeoutKind = "unreachable") {
   const headers = { "Accept-Language": language, ...options.headers };
-  const response = await fetch(path, { ...options, headers, signal: abortAfter(timeoutMs) }).catch(() => null);
+  const signal = abortAfter(timeoutMs);
+  const response = await fetch(path, { ...options, headers, signal }).catch(() => null);
   if (response?.status === 204) return null;
   // The body may not be JSON: a connection can break mid-response, and a captive portal returns its own page.
   const body = await response?.json().catch(() => null);
   if (response?.ok && body) return body;
+  if (signal.aborted || response?.status === 408) throw new Failure(timeoutKind);
   if (!response || response.ok) throw new Failure("unreachable");
   const { status } = response;
   const kinds = {
     401: "signedOut",
     403: "signedOut",
-    408: "unreachable",
     413: "tooLarge",
     415: "unknownFormat",
     422: "badPhoto",

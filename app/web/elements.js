@@ -1,6 +1,7 @@
 /** Builds elements. Data from the server is always inserted as text, never as markup. */
 
-import { addressOf } from "/web/address.js";
+import { addressOf, parameters } from "/web/address.js";
+import { correctScan } from "/web/corrections.js";
 
 const FALLBACK_PICTURE = "/web/icon.svg";
 
@@ -33,11 +34,15 @@ export function capitalized(name) {
 }
 
 /**
- * Returns a link to the advice for an item. `case` and `alias` are the case and the name that a search has matched.
- * `guess` is the query, if the item is only a guess for it.
+ * Returns a link to the advice for an item. `query` is the text that a search has found it for, and `exact` is false if
+ * the item is only a guess for that text. If the address has a scan, following the link corrects that scan.
  */
-export function itemLink({ item, name, category, case: matched, alias, guess }) {
-  const link = element("a", "", { href: addressOf({ item, case: matched?.index, name: alias, guess }) });
+export function itemLink({ item, name, category, query, exact = true }) {
+  const view = { item, q: query, guess: exact ? null : query };
+  const scan = parameters().get("scan");
+  const link = element("a", "", { href: addressOf(view) });
+  // Only a click is a choice. Back also opens the items that the user has rejected.
+  if (scan) link.addEventListener("click", () => correctScan(scan, view));
   link.append(element("strong", capitalized(name)), " ", element("span", category));
   return link;
 }

@@ -12,8 +12,10 @@ export function splitSteps(advice) {
 }
 
 /** Returns whether the advice or the match already gives this case as a safety step or a warning. */
-export function isNotice(advice, { when }) {
-  return [...splitSteps(advice).safety, ...(advice.warnings ?? [])].some((text) => text.startsWith(when));
+export function isNotice(advice, { when, then }) {
+  // A notice joins both parts, and makes the first letter of the second one lowercase.
+  const givesCase = (text) => text.startsWith(when) && text.endsWith(then.slice(1));
+  return [...splitSteps(advice).safety, ...(advice.warnings ?? [])].some(givesCase);
 }
 
 /** Fills the box with the id `box`, or hides it if `advice` is null or not for an emergency. */

@@ -12,6 +12,7 @@ export const page = {
   choose: "Choose a photo",
   dropHint: "You can also drop or paste it here",
   formats: "JPEG, PNG, WebP, HEIC and more · up to 10 MB",
+  preparing: "Preparing the photo…",
   change: "Change",
   camera: "Take a photo",
   question: "Your question",
@@ -41,10 +42,12 @@ export const page = {
   sources: "Sources",
   searchAll: "Search",
   backToScan: "Back to your scan",
+  undo: "Undo",
   similar: "Did you mean one of these?",
   materials: "Choose by material or kind",
   categoryItems: "Items in this category",
   again: "Scan another photo",
+  searchAgain: "Search for another item",
   cancel: "Back to the start",
   me: "My history",
   retry: "Try again",
@@ -71,11 +74,11 @@ export const stageStates = { done: "done", active: "in progress", waiting: "wait
 
 export const notices = {
   offline: "The connection was lost. Reconnecting automatically.",
+  slowUpload: "Sending is taking longer than usual. Keep this tab open until the photo has been sent.",
   slow: "This is taking longer than usual. You can open this address again later to continue.",
 };
 
 export const photo = {
-  none: "Choose a photo first.",
   kind: "Only photos such as JPEG, PNG, WebP or HEIC files can be used.",
   tooLarge: "The photo is larger than 10 MB. Choose a smaller one.",
   unprepared: "The photo could not be prepared. Choose it again, or choose a smaller one.",
@@ -86,6 +89,7 @@ export const photo = {
 export const recent = {
   sending: { title: "Sending your photo", action: "Show the progress" },
   unsent: { title: "Sending did not finish", action: "Try again" },
+  refused: { title: "The photo was not accepted", action: "Show why" },
   sent: { title: "Your photo was sent", action: "Show the result" },
   seen: { title: "Your last scan", action: "Show it again" },
 };
@@ -146,6 +150,11 @@ export const failures = {
     text: () => "Check your internet connection and try again. Your photo is still selected.",
     retry: "Try again",
   },
+  tooSlow: {
+    title: "Sending took too long",
+    text: () => "The photo could not be sent within a minute. Try again with a better connection, or choose a smaller photo.",
+    retry: "Try again",
+  },
   expired: {
     title: "This result has expired",
     text: () => "Results are kept for one hour. Upload the photo again.",
@@ -192,6 +201,7 @@ export const result = {
   noWaste: "No waste in this photo",
   seen: "This looks like",
   chosen: "Your choice",
+  corrected: (name) => `Your choice: ${name}`,
   guess: "Only a guess",
   guessFor: (words) => `This is a guess for “${words}”. Check that it is your item before you follow the steps.`,
   loading: "Loading the advice",
@@ -217,6 +227,7 @@ export const search = {
   loading: "Searching…",
   found: (count) => counted(count, "result"),
   truncated: (shown, total) => `The first ${shown} of ${total} results`,
+  noCategories: "The categories could not be loaded.",
   inexact: "No item has exactly this name.",
   none: "No item matches. Try another name, or choose a category.",
 };
@@ -230,7 +241,8 @@ export const me = {
   visit: (time) => `Last visit: ${date(time)}`,
   confirmErase: "Erase all your scans and characters? This cannot be undone.",
   erasing: "Erasing your data…",
-  notErased: (reason) => `${reason}. Some data may remain, so erase it again.`,
+  notErased: (reason) =>
+    `${reason}. Some data may remain, so erase it again. When you next open this page, it tries again and also erases any newer scans.`,
 };
 
 /** The API's situation tags, which are Korean identifiers. */

@@ -4,29 +4,61 @@ import { $ } from "/web/elements.js";
 import { prepare } from "/web/photo.js";
 import { texts } from "/web/texts.js";
 
-/** The photo that was chosen: `{ photo, thumbnail }`. */
+/**
+ * The file that the user chose last, or null: `{ name, prepared, isPrepared, thumbnail, problem }`. `prepared` is the
+ * promise of `prepare`, and the last two fields come from its result.
+ */
 let chosen = null;
 
 /** Empties the form. */
 export function clearForm() {
-  keep(null);
+  chosen = null;
   $("form").reset();
-  $("photo-error").textContent = "";
+  showChoice();
 }
 
 /** Calls `onSubmit({ photo, thumbnail, question })` for each submission. */
 export function listenToForm(onSubmit) {
-  for (const id of ["photo", "camera"]) $(id).addEventListener("change", (event) => choose(event.target.files[0]));
-  $("form").addEventListener("submit", (event) => {
+  for (const input of [$("photo"), $("camera")]) {
+    input.addEventListener("change", () => takeFile(input));
+    // The user may have chosen a file before this script loaded.
+    takeFile(input);
+  }
+  $("form").addEventListener("submit", async (event) => {
     event.preventDefault();
-    if (!chosen) return void ($("photo-error").textContent = texts.photo.none);
-    onSubmit({ ...chosen, question: $("question").value.trim() });
+    const submitted = chosen;
+    const ready = await submitted?.prepared;
+    // While a large photo is being prepared, the user can choose another one or leave the form.
+    if (!ready?.photo || submitted !== chosen || $("start").hidden) return;
+    onSubmit({ ...ready, question: $("question").value.trim() });
     // Otherwise Back would offer to send the same photo as a second scan.
     clearForm();
   });
   listenToPasteAndDrop();
-  // The user may have chosen a file before this script loaded.
-  choose($("photo").files[0] ?? $("camera").files[0]);
+}
+
+/** Shows the chosen photo, or why it cannot be sent, in the page's language. */
+export function showChoice() {
+  const { name = "", isPrepared = false, thumbnail = null, problem = null } = chosen ?? {};
+  const hasPhoto = Boolean(chosen) && !problem;
+  $("photo-error").textContent = problem ? texts.photo[problem] : "";
+  $("photo").setAttribute("aria-invalid", String(Boolean(problem)));
+  $("drop").hidden = hasPhoto;
+  $("preview").hidden = !hasPhoto;
+  $("start").classList.toggle("with-preview", hasPhoto);
+  $("submit").disabled = !hasPhoto;
+  $("preview-name").textContent = name;
+  $("preparing").hidden = isPrepared;
+  $("preview-image").hidden = !thumbnail;
+  $("preview-image").alt = texts.photo.previewAlt(name);
+  if (thumbnail) $("preview-image").src = thumbnail;
+  else $("preview-image").removeAttribute("src");
+}
+
+/** Empties the input, because it would not report a second choice of the file that it holds. */
+function takeFile(input) {
+  choose(input.files[0]);
+  input.value = "";
 }
 
 function listenToPasteAndDrop() {
@@ -48,23 +80,12 @@ function listenToPasteAndDrop() {
 
 async function choose(file) {
   if (!file) return;
-  const ready = await prepare(file).catch(() => ({ problem: "unprepared" }));
-  $("photo-error").textContent = ready.problem ? texts.photo[ready.problem] : "";
-  $("photo").setAttribute("aria-invalid", String(Boolean(ready.problem)));
-  if (ready.problem) return;
-  keep(ready);
-  if (ready.thumbnail) $("preview-image").src = ready.thumbnail;
-  $("preview-image").hidden = !ready.thumbnail;
-  $("preview-image").alt = texts.photo.previewAlt(file.name);
-  $("preview-name").textContent = file.name;
-  $("live").textContent = texts.photo.chosen(file.name);
-}
-
-/** Sets or clears the photo to send. */
-function keep(photo) {
-  chosen = photo;
-  $("drop").hidden = Boolean(photo);
-  $("preview").hidden = !photo;
-  $("start").classList.toggle("with-preview", Boolean(photo));
-  $("submit").disabled = !photo;
+  const choice = { name: file.name, prepared: prepare(file).catch(() => ({ problem: "unprepared" })) };
+  chosen = choice;
+  showChoice();
+  const { thumbnail, problem } = await choice.prepared;
+  if (choice !== chosen) return;
+  Object.assign(choice, { isPrepared: true, thumbnail, problem });
+  showChoice();
+  if (!problem) $("live").textContent = texts.photo.chosen(file.name);
 }

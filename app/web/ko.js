@@ -12,6 +12,7 @@ export const page = {
   choose: "사진 고르기",
   dropHint: "여기로 끌어다 놓거나 붙여넣어도 돼요",
   formats: "JPEG, PNG, WebP, HEIC 등 · 10MB까지",
+  preparing: "사진을 준비하고 있어요…",
   change: "바꾸기",
   camera: "바로 찍기",
   question: "궁금한 점",
@@ -41,10 +42,12 @@ export const page = {
   sources: "출처",
   searchAll: "검색",
   backToScan: "사진 결과로 돌아가기",
+  undo: "선택 취소",
   similar: "혹시 이것을 찾으세요?",
   materials: "재질이나 종류로 찾기",
   categoryItems: "이 분류의 품목",
   again: "다른 사진 물어보기",
+  searchAgain: "다른 물건 찾기",
   cancel: "처음으로",
   me: "내 기록",
   retry: "다시 시도",
@@ -70,11 +73,11 @@ export const stageStates = { done: "끝남", active: "진행 중", waiting: "대
 
 export const notices = {
   offline: "연결이 끊겼어요. 자동으로 다시 연결하고 있어요.",
+  slowUpload: "보내는 데 평소보다 오래 걸리고 있어요. 사진을 다 보낼 때까지 이 탭을 열어 두세요.",
   slow: "평소보다 오래 걸리고 있어요. 이 주소를 다시 열면 이어서 볼 수 있어요.",
 };
 
 export const photo = {
-  none: "사진을 먼저 골라 주세요.",
   kind: "JPEG, PNG, WebP, HEIC 같은 사진 파일만 쓸 수 있어요.",
   tooLarge: "사진이 10MB보다 커요. 더 작은 사진을 골라 주세요.",
   unprepared: "사진을 준비하지 못했어요. 다시 고르거나 더 작은 사진을 골라 주세요.",
@@ -86,6 +89,7 @@ export const photo = {
 export const recent = {
   sending: { title: "사진을 보내고 있어요", action: "진행 상황 보기" },
   unsent: { title: "사진을 다 보내지 못했어요", action: "다시 시도" },
+  refused: { title: "사진이 접수되지 않았어요", action: "이유 보기" },
   sent: { title: "사진을 보냈어요", action: "결과 보기" },
   seen: { title: "마지막으로 물어본 사진", action: "다시 보기" },
 };
@@ -150,6 +154,11 @@ export const failures = {
     text: () => "인터넷 연결을 확인하고 다시 시도해 주세요. 고른 사진은 그대로 있어요.",
     retry: "다시 시도",
   },
+  tooSlow: {
+    title: "사진을 보내는 데 너무 오래 걸렸어요",
+    text: () => "1분 안에 사진을 다 보내지 못했어요. 연결이 더 좋은 곳에서 다시 시도하거나 더 작은 사진을 골라 주세요.",
+    retry: "다시 시도",
+  },
   expired: {
     title: "결과를 볼 수 있는 시간이 지났어요",
     text: () => "결과는 한 시간 동안만 보관해요. 사진을 다시 올려 주세요.",
@@ -197,6 +206,7 @@ export const result = {
   noWaste: "버릴 물건이 보이지 않아요",
   seen: "이렇게 보여요",
   chosen: "직접 고른 품목",
+  corrected: (name) => `직접 고른 품목: ${name}`,
   guess: "추측한 품목",
   guessFor: (words) => `검색어 ‘${words}’에서 추측한 품목이에요. 버리려는 물건이 맞는지 먼저 확인해 주세요.`,
   loading: "안내를 불러오고 있어요",
@@ -222,6 +232,7 @@ export const search = {
   loading: "찾고 있어요…",
   found: (count) => `검색 결과 ${count}개`,
   truncated: (shown, total) => `검색 결과 ${total}개 중 ${shown}개`,
+  noCategories: "분류 목록을 불러오지 못했어요.",
   inexact: "이름이 정확히 같은 품목은 없어요.",
   none: "찾는 품목이 없어요. 다른 이름이나 재질로 찾아보세요.",
 };
@@ -235,7 +246,8 @@ export const me = {
   visit: (time) => `마지막 방문: ${date(time)}`,
   confirmErase: "물어본 기록과 캐릭터를 모두 지울까요? 되돌릴 수 없어요.",
   erasing: "기록을 지우고 있어요…",
-  notErased: (reason) => `${reason}. 기록이 남아 있을 수 있으니 다시 지워 주세요.`,
+  notErased: (reason) =>
+    `${reason}. 기록이 남아 있을 수 있으니 다시 지워 주세요. 다음에 이 페이지를 열면 그사이에 생긴 기록까지 자동으로 다시 지워요.`,
 };
 
 function date(time) {

@@ -30,12 +30,6 @@ export async function showMe(expected) {
   }
 }
 
-/** Shows a message instead of the summary, and ignores the responses that are still to come. */
-export function showMeStatus(message) {
-  newest += 1;
-  $("me-summary").textContent = message;
-}
-
 function fill({ scans, characters, last_visit: visit }) {
   const count = scans.reduce((sum, category) => sum + category.count, 0);
   const known = [count && texts.me.scans(count), characters.length && texts.me.characters(characters.length)];

@@ -2,13 +2,15 @@
 
 import { addressOfScan, guessedWords, matchParameters, parameters } from "/web/address.js";
 import { Failure, readFeatures, readItem } from "/web/client.js";
+import { undoCorrection } from "/web/corrections.js";
 import { $ } from "/web/elements.js";
-import { listenToErasures } from "/web/erasure.js";
-import { fail, lastFailure } from "/web/failure.js";
-import { clearForm, listenToForm } from "/web/form.js";
+import { isErasing, listenToErasures, showErasureStatus } from "/web/erasure.js";
+import { fail, lastFailure, translateFailure } from "/web/failure.js";
+import { clearForm, listenToForm, showChoice } from "/web/form.js";
+import { checkEntry, pushAddress, replaceAddress, updateEntry } from "/web/history.js";
 import { showRecentScans } from "/web/recent.js";
 import { openScan, openUpload, refreshMe } from "/web/scanning.js";
-import { addScan, dismissScan, findScan } from "/web/scans.js";
+import { addScan, dismissScan, findScan, loadPhotos } from "/web/scans.js";
 import { listenToSearch, showSearch } from "/web/search.js";
 import { ignoreDoubleTaps } from "/web/taps.js";
 import { switchLanguage, texts } from "/web/texts.js";
@@ -17,6 +19,8 @@ import { beginVisit, show } from "/web/visit.js";
 
 /** Shows the view that the URL names. */
 function route() {
+  checkEntry();
+  if (isErasing) return;
   const view = parameters();
   if (view.get("item")) return openItem(view.get("item"));
   if (view.has("search")) return openSearch();
@@ -28,7 +32,7 @@ function route() {
 function openStart() {
   beginVisit();
   const isErased = history.state?.isErased;
-  history.replaceState(null, "", location.pathname);
+  replaceAddress(location.pathname);
   $("erased").hidden = !isErased;
   showRecentScans();
   show("start", isErased ? "erased" : "start-title");
@@ -36,8 +40,8 @@ function openStart() {
 
 function openSearch() {
   beginVisit();
-  // A category does not focus the field, because a phone's keyboard would cover its steps.
-  show("search", parameters().has("category") ? "search-title" : "query");
+  // A phone's keyboard would cover a category's steps, and the list that the user returns to.
+  show("search", parameters().has("category") || history.state.position ? "search-title" : "query");
   showSearch();
 }
 
@@ -52,7 +56,9 @@ async function openItem(item) {
 }
 
 function submit(submission) {
-  history.pushState(null, "", addressOfScan(addScan(submission)));
+  // The confirmation of an erasure is outdated when there is a new scan.
+  updateEntry({ isErased: false });
+  pushAddress(addressOfScan(addScan(submission)));
   route();
 }
 
@@ -61,13 +67,13 @@ function retry() {
   const { scan } = lastFailure;
   // Retrying an accepted scan creates a new one. A scan that was not accepted keeps its key, so that a lost response
   // does not create two scans.
-  history.replaceState(null, "", addressOfScan(scan.taskId ? addScan(scan) : scan));
+  replaceAddress(addressOfScan(scan.taskId ? addScan(scan) : scan));
   route();
 }
 
 function restart() {
   clearForm();
-  if (location.hash) history.pushState(null, "", location.pathname);
+  if (location.hash) pushAddress(location.pathname);
   route();
 }
 
@@ -78,24 +84,34 @@ function leaveFailure() {
   restart();
 }
 
+/** Shows the current view again. A failure stays, because opening its address would repeat the request. */
+function redraw() {
+  if ($("failure").hidden) route();
+  else translateFailure();
+}
+
 function changeLanguage() {
   switchLanguage();
-  $("photo-error").textContent = "";
+  showChoice();
+  showErasureStatus();
   refreshMe();
-  // Opening a failed upload would repeat it.
-  if (!$("failure").hidden && parameters().has("sending")) fail(lastFailure.kind, lastFailure);
-  else route();
+  updateEntry({ position: null });
+  redraw();
   $("language").focus();
 }
 
 function listen() {
   listenToForm(submit);
   listenToSearch();
-  listenToErasures();
+  listenToErasures(redraw);
   ignoreDoubleTaps();
   $("retry").addEventListener("click", retry);
   $("look").addEventListener("click", route);
   $("restart").addEventListener("click", leaveFailure);
+  $("undo").addEventListener("click", () => {
+    undoCorrection(parameters().get("scan"));
+    route();
+  });
   $("language").addEventListener("click", changeLanguage);
   $("me").addEventListener("toggle", refreshMe);
   $("me-retry").addEventListener("click", () => {
@@ -112,9 +128,11 @@ function listen() {
   addEventListener("hashchange", route);
 }
 
+await loadPhotos();
+checkEntry();
 listen();
 $("unloaded").remove();
-if (location.hash || history.state) route();
+if (location.hash || history.state.isErased) route();
 else showRecentScans();
 readFeatures().then(
   ({ questions }) => ($("question-field").hidden = !questions),

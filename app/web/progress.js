@@ -13,6 +13,8 @@ const SHARES = {
   answer: { from: 66, to: 99, seconds: 7 },
   complete: { from: 100, to: 100, seconds: 1 },
 };
+/** In these steps, only this tab has the photo, so the address works nowhere else. */
+const UNSENT_STEPS = ["waiting", "uploading"];
 const SLOW_SECONDS = 30;
 const TICK_MS = 200;
 /** Each stage is shown for at least this long, because some steps take only 10 ms. */
@@ -46,7 +48,7 @@ export function startProgress({ startedAt, seconds = null }) {
   const tick = () => {
     const passed = seconds ?? (startedAt === null ? null : secondsSince(startedAt));
     $("elapsed").textContent = passed === null ? "" : texts.result.elapsed(passed);
-    const slow = passed >= SLOW_SECONDS ? texts.notices.slow : "";
+    const slow = passed >= SLOW_SECONDS ? texts.notices[UNSENT_STEPS.includes(step) ? "slowUpload" : "slow"] : "";
     showNotice(offline ? texts.notices.offline : waiting || slow);
     paintBar();
   };

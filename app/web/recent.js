@@ -1,10 +1,11 @@
 /** The start view's links to the last scan, and to each scan whose result the user has not seen. */
 
-import { addressOfScan } from "/web/address.js";
+import { addressOf, addressOfScan } from "/web/address.js";
+import { findCorrection } from "/web/corrections.js";
 import { element, fillSection } from "/web/elements.js";
 import { listedScans } from "/web/scans.js";
 import { texts } from "/web/texts.js";
-import { uploads } from "/web/uploads.js";
+import { refusalOf, uploads } from "/web/uploads.js";
 
 /** Fills the list, and does so again when an upload ends. */
 export function showRecentScans() {
@@ -14,7 +15,8 @@ export function showRecentScans() {
 
 function scanLink(scan) {
   const { title, action } = texts.recent[stateOf(scan)];
-  const link = element("a", "", { href: addressOfScan(scan) });
+  const correction = findCorrection(scan.taskId);
+  const link = element("a", "", { href: correction ? addressOf(correction, scan.taskId) : addressOfScan(scan) });
   if (scan.thumbnail) link.append(element("img", "", { src: scan.thumbnail, alt: "" }));
   link.append(element("strong", title), " ", element("span", action));
   return link;
@@ -22,5 +24,6 @@ function scanLink(scan) {
 
 function stateOf(scan) {
   if (scan.taskId) return scan.isSeen ? "seen" : "sent";
-  return uploads.has(scan) ? "sending" : "unsent";
+  if (uploads.has(scan)) return "sending";
+  return refusalOf(scan) ? "refused" : "unsent";
 }

@@ -5,11 +5,12 @@ import { pause } from "/web/client.js";
 import { $ } from "/web/elements.js";
 import { wasRecentlyErased } from "/web/erasure.js";
 import { fail } from "/web/failure.js";
+import { replaceAddress } from "/web/history.js";
 import { showMe } from "/web/me.js";
 import { secondsSince, showConnection, showProgress, startProgress, stopProgress } from "/web/progress.js";
 import { findScan, updateScan } from "/web/scans.js";
 import { language } from "/web/texts.js";
-import { upload, waitBeforeUpload } from "/web/uploads.js";
+import { refusalOf, upload, waitBeforeUpload } from "/web/uploads.js";
 import { clearScan, showAnswer, showPartialResult, showReward } from "/web/views.js";
 import { beginVisit, show } from "/web/visit.js";
 import { watch } from "/web/watch.js";
@@ -25,16 +26,18 @@ export async function openUpload(key) {
   const scan = findScan(key);
   if (!scan?.taskId) {
     if (!scan?.photo) return fail(!scan && wasRecentlyErased() ? "erased" : "interrupted", { scan });
+    const refusal = refusalOf(scan);
+    if (refusal) return fail(refusal, { scan, afterSeconds: Math.ceil((scan.notBefore - Date.now()) / 1000) });
     const accepted = upload(scan);
     const signal = openView(scan);
     showUploading(scan, signal);
     const failure = await accepted;
     if (signal.aborted) return;
     if (failure) return fail(failure.kind, { scan, afterSeconds: failure.afterSeconds });
-    history.replaceState(null, "", addressOfScan(scan));
+    replaceAddress(addressOfScan(scan));
     return follow(scan.taskId, signal);
   }
-  history.replaceState(null, "", addressOfScan(scan));
+  replaceAddress(addressOfScan(scan));
   openScan(scan.taskId);
 }
 
@@ -73,7 +76,7 @@ function follow(taskId, signal) {
   const scan = findScan(taskId);
   const onFailure = (kind) => {
     if (kind === "expired" && !scan && wasRecentlyErased()) return fail("erased");
-    fail(kind, { scan, seen: latest?.task_id === taskId ? latest.partial_result : null });
+    fail(kind, { scan, taskId, seen: latest?.task_id === taskId ? latest.partial_result : null });
   };
   const stop = watch(taskId, { onStatus: (status) => showStatus(status, scan), onConnection: showConnection, onFailure });
   signal.addEventListener("abort", stop);
@@ -81,9 +84,11 @@ function follow(taskId, signal) {
 
 function showStatus(status, scan) {
   latest = status;
-  const { error, result, partial_result: seen } = status;
+  const { task_id: taskId, error, result, partial_result: seen } = status;
   if (scan && (result || error)) markSeen(scan);
-  if (status.status === "failed") return fail(REJECTED.includes(error?.code) ? "rejected" : "failed", { scan, error, seen });
+  if (status.status === "failed") {
+    return fail(REJECTED.includes(error?.code) ? "rejected" : "failed", { scan, taskId, error, seen });
+  }
   // A scan counts once its reward is decided.
   if (result && result.reward.status !== "pending") refreshMe();
   // Only the reward was still to come.

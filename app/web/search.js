@@ -1,9 +1,10 @@
 /** The search view. It shows the matches of a query, or one category. Without an exact match, it offers the categories. */
 
 import { addressOf, parameters } from "/web/address.js";
-import { Failure, readItem, readRule, searchItems } from "/web/client.js";
+import { Failure, pause, readItem, readRule, searchItems } from "/web/client.js";
 import { $, capitalized, element, fillList, fillSection, itemLink } from "/web/elements.js";
 import { isNotice, showEmergency } from "/web/emergency.js";
+import { replaceAddress, updateEntry } from "/web/history.js";
 import { findScan } from "/web/scans.js";
 import { language, texts } from "/web/texts.js";
 
@@ -16,7 +17,7 @@ let newest = 0;
 let typing = null;
 
 /** Fills the view from the URL. */
-export function showSearch() {
+export async function showSearch() {
   clearTimeout(typing);
   const scan = parameters().get("scan");
   const thumbnail = findScan(scan)?.thumbnail;
@@ -27,41 +28,68 @@ export function showSearch() {
   $("query").value = parameters().get("search").slice(0, $("query").maxLength);
   // The links of an earlier visit may belong to another scan.
   render({});
-  refresh();
+  await refresh();
+  restorePosition();
 }
 
+/** Records which link the user follows, and how far the list is scrolled. */
+function savePosition({ target }) {
+  const link = target.closest(".items a");
+  if (link) updateEntry({ position: { top: scrollY, link: link.hash } });
+}
+
+function restorePosition() {
+  const position = history.state?.position;
+  const link = [...$("search").querySelectorAll(".items a")].find(({ hash }) => hash === position?.link);
+  if (!link) return;
+  link.focus({ preventScroll: true });
+  scrollTo(0, position.top);
+}
+
+/** Shows the results as soon as they are there. Nothing waits for the parts that need further requests. */
 async function refresh() {
   newest += 1;
   const request = newest;
+  const isCurrent = () => request === newest;
   const rule = parameters().get("category");
   $("search-retry").hidden = true;
-  const slow = setTimeout(() => request === newest && showSummary(texts.search.loading, true), SLOW_MS);
+  const slow = setTimeout(() => isCurrent() && showSummary(texts.search.loading, true), SLOW_MS);
   const found = await (rule ? loadCategory(rule) : loadMatches($("query").value.trim())).catch((failure) => failure);
   clearTimeout(slow);
-  if (request !== newest) return;
+  if (!isCurrent()) return;
   const failed = found instanceof Failure;
   $("search-retry").hidden = !failed;
   render(failed ? { summary: texts.failures[found.kind].title } : found);
+  found.lateEmergency?.then((advice) => isCurrent() && showEmergency("search-emergency", advice));
+  if (!found.needsCategories) return;
+  const categories = await loadCategories().catch(() => null);
+  if (!isCurrent()) return;
+  if (categories) return showCategories(categories);
+  showSummary(`${found.summary} ${texts.search.noCategories}`, false);
+  $("search-retry").hidden = false;
 }
 
 async function loadMatches(query) {
   if (!query) return { categories: await loadCategories() };
   const { items, total } = await searchItems(query);
-  const emergency = await loadEmergency(items[0]);
-  const matches = items.filter(({ exact }) => exact).map((match) => ({ ...match, alias: match.name }));
-  const similar = items.filter(({ exact }) => !exact).map((match) => ({ ...match, guess: query }));
+  const advice = loadEmergency(items[0], query);
+  // Without the red box, the match itself shows the safety steps.
+  const emergency = await Promise.race([advice, pause(SLOW_MS)]);
+  const results = items.map((match) => ({ ...match, query }));
+  const matches = results.filter(({ exact }) => exact);
+  const similar = results.filter(({ exact }) => !exact);
+  const found = { emergency, lateEmergency: emergency ? null : advice, matches, similar };
   if (matches.length === 0) {
-    const summary = similar.length > 0 ? texts.search.inexact : texts.search.none;
-    return { emergency, summary, similar, categories: await loadCategories() };
+    return { ...found, summary: similar.length > 0 ? texts.search.inexact : texts.search.none, needsCategories: true };
   }
   const summary = total > items.length ? texts.search.truncated(items.length, total) : texts.search.found(items.length);
-  return { emergency, summary, matches, similar };
+  return { ...found, summary };
 }
 
 /** Returns the best match's advice for an emergency, or else null. If the request fails, the match still leads there. */
-async function loadEmergency(match) {
+async function loadEmergency(match, query) {
   if (!match?.emergency) return null;
-  const advice = await readItem(match.item, match.case ? { case: match.case.index } : {}).catch(() => null);
+  const advice = await readItem(match.item, { q: query }).catch(() => null);
   return advice && { ...advice, language };
 }
 
@@ -87,7 +115,7 @@ function render({ emergency = null, summary = "", matches = [], similar = [], ca
   const warned = new Set();
   fillList("matches", matches.map((match) => resultLink(match, warned, emergency)));
   fillSection("similar", "similar-list", similar.map((match) => resultLink(match, warned, emergency)));
-  fillSection("materials", "material-list", categories.map(categoryLink));
+  showCategories(categories);
   $("category").hidden = !category;
   if (!category) return;
   $("category-name").textContent = capitalized(category.category);
@@ -95,9 +123,14 @@ function render({ emergency = null, summary = "", matches = [], similar = [], ca
   fillList("category-steps", category.disposal_steps ?? []);
 }
 
+function showCategories(categories) {
+  fillSection("materials", "material-list", categories.map(categoryLink));
+}
+
 function showSummary(text, isLoading) {
   $("search-summary").textContent = text;
   $("search-summary").classList.toggle("loading", isLoading);
+  $("results").setAttribute("aria-busy", String(isLoading));
 }
 
 /**
@@ -127,11 +160,13 @@ function search() {
   // Tapping a result commits a Korean syllable, which can start a search after the address has changed.
   if (!parameters().has("search")) return;
   // The query is kept in the address, so that Back returns to its matches.
-  history.replaceState(null, "", addressOf({ search: $("query").value }));
+  replaceAddress(addressOf({ search: $("query").value }));
+  updateEntry({ position: null });
   refresh();
 }
 
 export function listenToSearch() {
+  $("search").addEventListener("click", savePosition);
   $("query").addEventListener("input", () => {
     clearTimeout(typing);
     typing = setTimeout(search, TYPING_MS);

@@ -3,6 +3,7 @@
 import { Failure, pause, send } from "/web/client.js";
 import { updateScan } from "/web/scans.js";
 import { user } from "/web/storage.js";
+import { texts } from "/web/texts.js";
 
 /** The page retries after this time even if Retry-After is longer. */
 const LONGEST_WAIT_MS = 30_000;
@@ -21,16 +22,25 @@ export function waitBeforeUpload({ notBefore = 0 }) {
   return Math.max(0, Math.min(notBefore - Date.now(), LONGEST_WAIT_MS));
 }
 
+/** Returns the key of `texts.failures` that says why sending the scan again cannot help now, or null. */
+export function refusalOf({ refusal, notBefore }) {
+  return refusal && (refusal.isFinal || Date.now() < notBefore) ? refusal.kind : null;
+}
+
 async function transfer(scan) {
+  // An erasure in another tab can replace the user during the wait, and must still cover this scan.
+  const sender = user();
   const wait = waitBeforeUpload(scan);
-  updateScan(scan, { startedAt: Date.now(), notBefore: Date.now() + wait });
+  updateScan(scan, { startedAt: Date.now(), notBefore: Date.now() + wait, refusal: null });
   try {
     if (wait > 0) await pause(wait);
-    updateScan(scan, { taskId: await send({ ...scan, user: user() }) });
+    updateScan(scan, { taskId: await send({ ...scan, user: sender }) });
     return null;
   } catch (error) {
     const failure = error instanceof Failure ? error : new Failure("serverDown");
-    updateScan(scan, { notBefore: Date.now() + failure.afterSeconds * 1000 });
+    const { kind, afterSeconds } = failure;
+    const refusal = texts.failures[kind].retry ? null : { kind, isFinal: afterSeconds === 0 };
+    updateScan(scan, { notBefore: Date.now() + afterSeconds * 1000, refusal });
     return failure;
   }
 }

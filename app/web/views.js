@@ -2,6 +2,8 @@
 
 import { addressOf, parameters } from "/web/address.js";
 import { NO_WASTE_TAG, showAdvice } from "/web/advice.js";
+import { readItem } from "/web/client.js";
+import { findCorrection } from "/web/corrections.js";
 import { clearEarlyAdvice, showEarlyAdvice } from "/web/early.js";
 import { $, capitalized, characterPicture, fillList } from "/web/elements.js";
 import { isNotice, showEmergency } from "/web/emergency.js";
@@ -13,8 +15,8 @@ const UNSURE_TAG = "판단_어려움";
 /** Empties the scan view. `thumbnail` is a data URL, if there is one. */
 export function clearScan(thumbnail) {
   clearEarlyAdvice();
-  for (const id of ["recognised", "answer", "correction", "again", "reward-box"]) $(id).hidden = true;
-  for (const id of ["emergency", "warnings", "matched-case", "item-back", "guess"]) $(id).hidden = true;
+  for (const id of ["recognised", "answer", "correction", "again", "search-again", "reward-box"]) $(id).hidden = true;
+  for (const id of ["emergency", "warnings", "matched-case", "item-back", "guess", "corrected"]) $(id).hidden = true;
   for (const id of ["cancel", "waiting"]) $(id).hidden = false;
   $("scan-photo").hidden = !thumbnail;
   $("photo-missing").hidden = Boolean(thumbnail);
@@ -63,7 +65,20 @@ function showHeading(eyebrow, thing, { category }, tags) {
 export function showAnswer(result) {
   showThing(result);
   showEnd("done", result);
+  showChosenItem();
   $("live").textContent = texts.result.announceDone(result.answer);
+}
+
+/** Links to the item that the user has chosen instead of the current scan's result, if there is one. */
+async function showChosenItem() {
+  const view = findCorrection(parameters().get("scan"));
+  if (!view) return;
+  const address = addressOf(view);
+  $("corrected").hidden = false;
+  $("corrected-link").href = address;
+  $("corrected-link").textContent = texts.result.chosen;
+  const advice = await readItem(view.item, { q: view.q ?? "" }).catch(() => null);
+  if (advice && $("corrected-link").hash === address) $("corrected-link").textContent = texts.result.corrected(advice.name);
 }
 
 /** Empties the scan view, and shows that an item's advice is on its way. */
@@ -97,7 +112,7 @@ function showEnd(state, advice) {
   clearEarlyAdvice();
   $("scan").dataset.state = state;
   showAdvice(advice);
-  $("again").hidden = false;
+  $(parameters().get("scan") ? "again" : "search-again").hidden = false;
   // A hidden button loses the focus, which would send keyboard users back to the top of the page.
   if (document.activeElement === $("cancel")) $("again").focus({ preventScroll: true });
   for (const id of ["waiting", "cancel"]) $(id).hidden = true;

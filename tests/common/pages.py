@@ -8,6 +8,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+import pillow_heif
+from PIL import Image
 from playwright.sync_api import Browser, BrowserContext, Error, Locator, Page, Request, Route, expect, sync_playwright
 
 from app.domain.languages import Language
@@ -16,6 +18,7 @@ from app.rules.advice import summarize_item
 SUBMIT = re.compile("/classify/async$")
 STATUS = re.compile(r"/task/[^/]+/status\?")
 EVENTS = re.compile("/task/[^/]+/events$")
+ME = re.compile("/me$")
 PHONE = {"width": 390, "height": 844}
 
 # Disable the browser's background services, so that it connects only to the lab.
@@ -36,6 +39,18 @@ _SLOW_BYTES_PER_SECOND = 50
 _SCAN_MS = 60_000
 _ANSWERING = re.compile("^(66|100)$")
 """The progress values from the answer step onwards."""
+_READ_STORAGE = """async () => {
+    const result = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
+    const stored = [localStorage, sessionStorage, history.state];
+    for (const { name } of await indexedDB.databases()) {
+        const database = await result(indexedDB.open(name));
+        for (const store of database.objectStoreNames) {
+            const values = await result(database.transaction(store).objectStore(store).getAll());
+            stored.push(values.map((value) => value.slice(0, 100)));
+        }
+    }
+    return JSON.stringify(stored);
+}"""
 
 # On two busy cores, resizing a photo can exceed Playwright's default timeout of five seconds.
 expect.set_options(timeout=60_000)
@@ -142,9 +157,14 @@ class ScanPage:
         scan = self.tab.url.partition("=")[2]
         return self.tab.request.get(f"{self.address}/task/{scan}/status").json()
 
+    def read_storage(self) -> str:
+        """Returns all that the page has stored, after its pending writes. Photos in IndexedDB are truncated."""
+        return self.tab.evaluate(_READ_STORAGE)
+
     def choose(self, photo: Path) -> None:
         self.tab.set_input_files("#photo", photo)
         expect(self.find("#preview")).to_be_visible()
+        expect(self.find("#preparing")).to_be_hidden()
 
     def ask(self, photo: Path) -> None:
         """Sends a photo from the start view."""
@@ -203,6 +223,29 @@ class FailingRoute:
         else:
             headers = {"content-type": "application/problem+json", **self.headers}
             route.fulfill(status=self.status, headers=headers, body='{"title": "x", "detail": "An English sentence."}')
+
+
+@contextmanager
+def held_requests(page: ScanPage, url: re.Pattern[str]) -> Iterator[None]:
+    """Keeps requests from the server until the block ends."""
+    held: list[Route] = []
+    is_holding = True
+    page.tab.route(url, lambda route: held.append(route) if is_holding else route.continue_())
+    yield
+    is_holding = False
+    for route in held:
+        route.continue_()
+
+
+def write_large_heic(photo: Path, folder: Path) -> Path:
+    """Returns a HEIC of 5 MB. Chromium cannot scale it down, and it does not fit into sessionStorage."""
+    heic = folder / "IMG_0002.HEIC"
+    with Image.open(photo) as picture:
+        pillow_heif.from_pillow(picture).save(heic)
+    padding = 5_000_000
+    with heic.open("ab") as file:
+        file.write(padding.to_bytes(4) + b"free".ljust(padding - 4, b"\0"))
+    return heic
 
 
 def amend_status(page: ScanPage, part: str, **fields: object) -> None:

@@ -100,6 +100,39 @@ def test_unsure_scan_asks_which_item_it_is(page: ScanPage, photo: Path, model: M
     expect(page.find("#guesses span")).to_have_text(["타지 않는 쓰레기", "종이류"])
 
 
+@pytest.mark.parametrize("is_unsure", [False, True], ids=["wrong", "unsure"])
+def test_correction_is_remembered_until_it_is_undone(
+    page: ScanPage, photo: Path, model: ModelControl, is_unsure: bool
+) -> None:
+    right = advice_for_item(RIGHT_ITEM)
+    guesses = describe_guesses("ko", {"mug": 0.5, RIGHT_ITEM: 0.4})
+    amend_status(page, "result", guesses=guesses, **({"rule": None} if is_unsure else {}))
+    page.ask(photo)
+    page.find("#guesses a").first.tap()
+    page.find("#correct").click()
+    page.find("#query").fill("부탄가스")
+    page.find(f"#matches a[href^='#item={RIGHT_ITEM}&']").click()
+    expect(page.find("#how-steps li")).to_have_text(right.disposal_steps)
+    # Back passes the item that the user chose first.
+    for view in ("#query", "#item-back", "#guesses", "#start"):
+        page.tab.go_back()
+        expect(page.find(view)).to_be_visible()
+    page.reload()
+    page.find("#recent a").tap()
+    expect(page.find("#how-steps li")).to_have_text(right.disposal_steps)
+
+    page.find("#item-back").tap()
+    expect(page.find("#corrected-link")).to_have_text("직접 고른 품목: 부탄가스")
+    expect(page.find("#correction-title")).to_have_text("다른 물건인가요?")
+    assert_accessible(page)
+    page.find("#undo").tap()
+    expect(page.find("#corrected")).to_be_hidden()
+    expect(page.find("#correction-title")).to_have_text("이 중 어느 것인가요?" if is_unsure else "다른 물건인가요?")
+    page.find("#again").tap()
+    expect(page.find("#recent a")).to_have_attribute("href", re.compile("^#scan="))
+    assert len(page.submissions) == 1
+
+
 def test_search_follows_korean_composition_key_by_key(page: ScanPage) -> None:
     page.find("#browse").click()
     expect(page.find("#material-list a").first).to_be_visible()

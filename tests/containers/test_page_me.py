@@ -1,6 +1,5 @@
 """The page shows the user's scans and characters, and handles none, many, and an API that does not respond."""
 
-import re
 from pathlib import Path
 from typing import Any
 
@@ -9,11 +8,10 @@ from playwright.sync_api import expect
 
 from tests.common.accessibility import assert_accessible
 from tests.common.clients import ModelControl
-from tests.common.pages import FailingRoute, ScanPage
+from tests.common.pages import ME, FailingRoute, ScanPage
 
 pytestmark = pytest.mark.long
 
-ME = re.compile("/me$")
 MARKUP = "<img src=x onerror=alert(1)><b>굵게</b>"
 MANY = 300
 

@@ -1,5 +1,8 @@
 """No tap, Back or reload loses a scan, even during a slow upload."""
 
+import base64
+import json
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -8,7 +11,8 @@ import pytest
 from playwright.sync_api import Route, expect
 
 from tests.common.accessibility import assert_accessible
-from tests.common.pages import SUBMIT, FailingRoute, ScanPage
+from tests.common.clients import Scans
+from tests.common.pages import SUBMIT, FailingRoute, ScanPage, write_large_heic
 
 pytestmark = pytest.mark.usefixtures("model")
 
@@ -165,3 +169,52 @@ def test_reload_says_so_if_the_browser_could_not_keep_the_photo(page: ScanPage, 
         page.ask(photo)
         page.reload()
     assert "다시 골라 주세요" in page.expect_failure("사진을 보내다가 멈췄어요")
+
+
+def test_reload_keeps_a_large_photo_and_the_other_unsent_ones(page: ScanPage, photo: Path, tmp_path: Path) -> None:
+    page.tab.route(SUBMIT, lambda route: route.abort())
+    page.ask(photo)
+    page.expect_failure("연결할 수 없어요")
+    page.tab.go_back()
+    page.ask(write_large_heic(photo, tmp_path))
+    page.expect_failure("연결할 수 없어요")
+    page.read_storage()
+    page.tab.unroute(SUBMIT)
+    page.reload()
+    page.expect_answer()
+    page.find("#again").tap()
+    page.find(RECENT).filter(has_text="다 보내지 못했어요").tap()
+    page.expect_answer()
+    assert "data:image/hei" not in page.read_storage(), "an accepted photo is stored"
+
+
+@pytest.mark.long
+def test_scans_stored_by_an_earlier_release_open(page: ScanPage, photo: Path, scans: Scans) -> None:
+    picture = f"data:image/jpeg;base64,{base64.b64encode(photo.read_bytes()).decode()}"
+    common = {"thumbnail": picture, "question": "", "startedAt": time.time() * 1000, "notBefore": 0, "isListed": True}
+    seen = common | {"key": "1" * 32, "taskId": scans.submit(photo), "photo": None, "isSeen": True, "seconds": 3}
+    unsent = common | {"key": "2" * 32, "taskId": None, "photo": picture}
+    page.tab.evaluate("scans => sessionStorage.setItem('eco2.scan', scans)", json.dumps([seen, unsent]))
+    page.tab.evaluate("user => localStorage.setItem('eco2.user', user)", user := f"web-{seen['taskId']}")
+    page.reload()
+    page.find(RECENT).last.tap()
+    page.expect_answer()
+    page.tab.go_back()
+    with page.tab.expect_request(SUBMIT) as sent:
+        page.find(RECENT).first.tap()
+    assert (sent.value.headers["x-user-id"], sent.value.headers["idempotency-key"]) == (user, unsent["key"])
+    page.expect_answer()
+
+
+@pytest.mark.long
+def test_refused_file_is_listed_as_refused_and_not_sent_again(page: ScanPage, tmp_path: Path) -> None:
+    letter = tmp_path / "letter.jpg"
+    letter.write_text("not a photo")
+    page.ask(letter)
+    reason = page.expect_failure("사진을 읽을 수 없어요")
+    page.tab.go_back()
+    page.reload()
+    expect(page.find(RECENT)).to_contain_text("접수되지 않았어요")
+    page.find(RECENT).tap()
+    assert page.expect_failure("사진을 읽을 수 없어요") == reason
+    assert len(page.submissions) == 1

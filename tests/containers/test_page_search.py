@@ -1,32 +1,20 @@
-"""An opened guess says that it is one. A slow search shows progress, and a failed one offers a retry."""
+"""An opened match keeps its warnings, and a guess says that it is one. Slow and failed searches stay usable."""
 
 import re
-from collections.abc import Iterator
-from contextlib import contextmanager
 
 import pytest
-from playwright.sync_api import Route, expect
+from playwright.sync_api import expect
 
+from app.rules.advice import advice_for_match, search_items
 from tests.common.accessibility import assert_accessible
 from tests.common.advice import advice_for_item
-from tests.common.pages import FailingRoute, ScanPage
+from tests.common.pages import FailingRoute, ScanPage, held_requests
 
 pytestmark = pytest.mark.long
 
 SEARCH = re.compile(r"/items\?")
+ALL_ITEMS = re.compile(r"/items\?q=&")
 ITEM = re.compile("/items/")
-
-
-@contextmanager
-def held_requests(page: ScanPage, url: re.Pattern[str]) -> Iterator[None]:
-    """Keeps requests from the server until the block ends."""
-    held: list[Route] = []
-    is_holding = True
-    page.tab.route(url, lambda route: held.append(route) if is_holding else route.continue_())
-    yield
-    is_holding = False
-    for route in held:
-        route.continue_()
 
 
 def expect_guess(page: ScanPage, label: str, words: str) -> None:
@@ -86,3 +74,80 @@ def test_failed_search_result_offers_a_retry(page: ScanPage) -> None:
     page.tab.get_by_role("button", name="다시 시도").tap()
     expect(page.find("#how-steps li")).to_have_text(advice_for_item("umbrella").disposal_steps)
     expect_guess(page, "추측한 품목", "umbrela")
+
+
+@pytest.mark.parametrize("query", ["swollen phone smoke", "toy with button battery", "휴대폰 부풀고 연기"])
+def test_opened_match_has_the_bin_warnings_and_case_of_the_list(page: ScanPage, query: str) -> None:
+    match = search_items(query)[0]
+    page.open(f"#search={query}")
+    link = page.find("#search .items a").first
+    expect(link.locator(".warning")).to_have_text(" ".join(match.warnings))
+    link.tap()
+    expect(page.find("#warning-list li")).to_have_text(match.warnings)
+    expect(page.find("#categories")).to_have_text(match.category)
+    if match.case:
+        expect(page.find("#scan")).to_contain_text(match.case.then, use_inner_text=True)
+
+
+def test_link_with_a_name_and_a_case_still_opens(page: ScanPage) -> None:
+    match = search_items("부푼 핸드폰")[0]
+    advice = advice_for_match(match.item, match.name, match.case.index)
+    page.open(f"#item={match.item}&case={match.case.index}&name={match.name}")
+    expect(page.find("#thing")).to_have_text(match.name)
+    expect(page.find("#matched-when")).to_have_text(match.case.when)
+    expect(page.find("#how-steps li")).to_have_text(advice.disposal_steps)
+
+
+def test_safety_steps_do_not_wait_for_the_categories(page: ScanPage) -> None:
+    with held_requests(page, ALL_ITEMS):
+        page.open("#search=gas leak")
+        expect(page.find("#search-emergency")).to_contain_text("119")
+        expect(page.find("#materials")).to_be_hidden()
+    expect(page.find("#materials")).to_be_visible()
+
+
+def test_safety_steps_stay_if_the_categories_fail(page: ScanPage) -> None:
+    page.tab.route(ALL_ITEMS, FailingRoute(503, {}))
+    page.open("#search=gas leak")
+    expect(page.find("#search-retry")).to_be_visible()
+    expect(page.find("#search-emergency")).to_contain_text("119")
+    page.find("#search-retry").tap()
+    expect(page.find("#materials")).to_be_visible()
+
+
+def test_match_shows_the_safety_steps_until_their_box_has_loaded(page: ScanPage) -> None:
+    with held_requests(page, ITEM):
+        page.open("#search=gas leak")
+        expect(page.find("#search .items a").first).to_contain_text("119")
+    expect(page.find("#search-emergency")).to_contain_text("119")
+
+
+def test_slow_search_dims_the_earlier_results(page: ScanPage) -> None:
+    page.open("#search=우산")
+    expect(page.find("#matches a").first).to_be_visible()
+    with held_requests(page, SEARCH):
+        page.find("#query").fill("형광등")
+        expect(page.find("#results")).to_have_css("opacity", "0.4")
+    expect(page.find("#results")).to_have_css("opacity", "1")
+
+
+def test_back_returns_to_the_position_in_a_list(page: ScanPage) -> None:
+    page.open("#search=&category=재활용폐기물_전기전자제품")
+    link = page.find("#matches a").nth(30)
+    link.scroll_into_view_if_needed()
+    top = page.tab.evaluate("scrollY")
+    link.tap()
+    expect(page.find("#how")).to_be_visible()
+    page.tab.go_back()
+    expect(link).to_be_focused()
+    assert page.tab.evaluate("scrollY") == top > 0
+
+
+def test_advice_from_a_search_leads_to_another_search(page: ScanPage) -> None:
+    page.open("#search=우산")
+    page.find("#matches a").first.tap()
+    expect(page.find("#how")).to_be_visible()
+    expect(page.find("#again")).to_be_hidden()
+    page.tab.get_by_role("link", name="다른 물건 찾기").tap()
+    expect(page.find("#query")).to_be_focused()
+    expect(page.find("#query")).to_be_empty()

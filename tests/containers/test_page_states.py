@@ -8,6 +8,7 @@ from playwright.sync_api import Route, expect
 
 from app.state.record import Reason, encode_error_field
 from lab.model.answers import VISION_SCHEMA
+from tests.common.advice import advice_for_item
 from tests.common.clients import ModelControl, wait_for
 from tests.common.pages import EVENTS, STATUS, SUBMIT, FailingRoute, ScanPage
 
@@ -262,3 +263,33 @@ def test_page_asks_for_login_and_retries_with_token(page: ScanPage, photo: Path,
         page.find("#retry").click()
     assert sent.value.headers["authorization"] == "Bearer a.b.c"
     page.expect_answer()
+
+
+def test_slow_upload_asks_to_keep_the_tab_open_and_reports_its_timeout(page: ScanPage, photo: Path) -> None:
+    page.tab.clock.install()
+    page.open()
+    page.tab.route(SUBMIT, lambda _: None)
+    with page.tab.expect_request(SUBMIT):
+        page.ask(photo)
+    page.tab.clock.fast_forward("00:31")
+    expect(page.find("#notice")).to_contain_text("이 탭을 열어 두세요")
+    page.tab.clock.fast_forward("00:30")
+    page.expect_failure("사진을 보내는 데 너무 오래 걸렸어요")
+    page.tab.route(SUBMIT, FailingRoute(408, {}))
+    page.retry("#retry", SUBMIT)
+    page.expect_failure("사진을 보내는 데 너무 오래 걸렸어요")
+
+
+def test_language_switch_keeps_a_timeout_and_translates_its_steps(
+    page: ScanPage, photo: Path, model: ModelControl
+) -> None:
+    page.tab.clock.install()
+    page.open()
+    with model.set(answer_seconds=15.0):
+        page.ask(photo)
+        page.expect_item()
+        page.tab.clock.fast_forward("05:01")
+        page.expect_failure("아직 답이 나오지 않았어요")
+    page.find("#language").tap()
+    expect(page.find("#failure #early-steps li")).to_have_text(advice_for_item("drink-can", "en").disposal_steps)
+    expect(page.tab.get_by_text("There is no answer yet")).to_be_visible()
