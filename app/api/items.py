@@ -16,6 +16,7 @@ from app.rules.advice import (
     ItemMatch,
     RuleSummary,
     advice_for_match,
+    advice_for_query,
     describe_rule,
     list_items,
     search_items,
@@ -72,21 +73,35 @@ async def items(
         return Items(items=await asyncio.to_thread(list_items, language), total=len(ITEMS))
 
 
-@router.get("/items/{item}", responses=error_responses(HTTPStatus.NOT_FOUND, HTTPStatus.UNPROCESSABLE_ENTITY))
+@router.get(
+    "/items/{item}",
+    responses=error_responses(HTTPStatus.NOT_FOUND, HTTPStatus.UNPROCESSABLE_ENTITY, HTTPStatus.SERVICE_UNAVAILABLE),
+)
 async def item(
+    request: Request,
     item: Annotated[str, Path(description="The item's id.")],
     language: LanguageOfRequest,
+    q: Annotated[
+        str,
+        Query(
+            max_length=_QUERY_CHARACTERS,
+            description="The text that was searched for. The advice then has the match's name, warnings and cases.",
+        ),
+    ] = "",
     name: Annotated[
-        str, Query(max_length=_QUERY_CHARACTERS, description="The `name` of a match, which the advice then uses.")
+        str, Query(max_length=_QUERY_CHARACTERS, description="Without `q`, the name that the advice uses.")
     ] = "",
     case: Annotated[
-        int | None, Query(ge=0, description="The `index` of a match's case. A dangerous case changes the steps.")
+        int | None, Query(ge=0, description="Without `q`, the `index` of a case. A dangerous one changes the steps.")
     ] = None,
 ) -> ItemAdvice:
     """Returns the advice for an item, without a photo and without a reward."""
     if item not in ITEMS:
         detail = f"There is no item {item[:_QUOTED_CHARACTERS]!r}. Find its id with GET /items?q=TEXT."
         raise Problem(HTTPStatus.NOT_FOUND, "unknown-item", detail)
+    if q.strip():
+        async with request.app.state.searches.acquire():
+            return await asyncio.to_thread(advice_for_query, item, q, language)
     return advice_for_match(item, name, case, language)
 
 

@@ -86,7 +86,7 @@ class Advice(BaseModel):
 
 
 class ItemAdvice(Advice):
-    case: MatchedCase | None = Field(description="The case that the request has chosen, or null.")
+    case: MatchedCase | None = Field(description="The most urgent case of the request, or null.")
 
 
 class Citation(BaseModel):
@@ -108,16 +108,13 @@ class RuleSummary(BaseModel):
 def list_items(language: Language) -> list[ItemMatch]:
     """Returns all items, sorted by name."""
     items = sorted(ITEMS.values(), key=lambda item: item.label(language).casefold())
-    return [_describe_match(Match(assess(item, frozenset(), frozenset()), exact=True), language) for item in items]
+    return [_describe_match(_match_plainly(item), item.label(language), language) for item in items]
 
 
 def search_items(query: str, language: Language = DEFAULT_LANGUAGE, limit: int | None = 20) -> list[ItemMatch]:
     """Returns the items that match a Korean or English query, best match first, with their names in ``language``."""
-    reading = read_name(query)
-    return [
-        _describe_match(it, language, choose_name(it.advice.item, reading.description, language) if it.exact else None)
-        for it in find_matching_items(reading)[:limit]
-    ]
+    matches = find_matching_items(read_name(query))[:limit]
+    return [_describe_match(match, _name_match(match, query, language), language) for match in matches]
 
 
 def summarize_item(item: str, language: Language) -> ItemSummary:
@@ -148,16 +145,21 @@ def describe_rule(rule: str, language: Language = DEFAULT_LANGUAGE) -> RuleSumma
     )
 
 
+def advice_for_query(item: str, query: str, language: Language = DEFAULT_LANGUAGE) -> ItemAdvice:
+    """Returns the advice that the item's match in ``search_items`` summarizes, or else the item's plain advice."""
+    matches = (match for match in find_matching_items(read_name(query)) if match.advice.item.id == item)
+    if match := next(matches, None):
+        return _describe_assessment(match.advice, _name_match(match, query, language), language)
+    return advice_for_match(item, "", None, language)
+
+
 def advice_for_match(item: str, name: str, case: int | None, language: Language = DEFAULT_LANGUAGE) -> ItemAdvice:
     """Returns an item's advice for the name and the case's index of a search match. Unknown ones are ignored."""
-    found = ITEMS[item]
-    chosen = next((id for index, id in enumerate(_list_choosable_cases(found)) if index == case), None)
-    thing = identify(found.rule, found.name.ko, ())
-    assessed = add_case(thing.notices, chosen) if chosen else thing.notices
-    safer_method = assessed.method if assessed.has_other_steps else None
-    thing = thing._replace(safer_method=safer_method, notices=assessed, is_emergency=assessed.is_emergency)
-    advice = _describe_thing(found.rule, name, thing, (), language)
-    return ItemAdvice(**dict(advice), case=_describe_matched_case(assessed, chosen, language) if chosen else None)
+    match = _match_plainly(ITEMS[item])
+    chosen = next((id for index, id in enumerate(_list_choosable_cases(ITEMS[item])) if index == case), None)
+    assessed = add_case(match.advice, chosen) if chosen else match.advice
+    advice = _describe_assessment(assessed, _name_match(match, name, language), language)
+    return advice.model_copy(update={"case": _describe_matched_case(assessed, chosen, language)})
 
 
 def advice_for_scan(
@@ -175,11 +177,13 @@ def advice_for_scan(
     item that the name suggests adds its warnings, and its steps as a case if the rule excludes it. A dangerous
     condition, such as a swollen battery, replaces the steps. A notice about fire or gas comes before them.
     """
-    return _describe_thing(rule, name or "", identify(rule, name, tags), guesses, language)
+    thing = identify(rule, name, tags)
+    label = choose_name(thing.item, read_name(name or "").description, language) if thing.item else None
+    return _describe_thing(rule, label, thing, guesses, language)
 
 
 def _describe_thing(
-    rule: str | None, name: str, thing: Identification, guesses: Sequence[Guess], language: Language
+    rule: str | None, name: str | None, thing: Identification, guesses: Sequence[Guess], language: Language
 ) -> Advice:
     item = thing.item
     odds = [(ITEMS[guess.item], guess.probability) for guess in guesses if guess.item in ITEMS]
@@ -191,7 +195,7 @@ def _describe_thing(
     cases += _describe_cases(own_cases, language)
     certain = [(candidate, 1.0) for candidate in (item, *thing.dangers) if candidate]
     warnings = _select_warnings(method, certain + odds, thing.tags)
-    warnings += thing.notices.warnings if thing.notices.has_other_steps else ()
+    warnings += thing.notices.warnings if thing.notices.has_other_steps or thing.notices.item is item else ()
     steps = _list_safe_steps(method, thing, warnings, language) if method else []
     if thing.safer_method:
         # The item's cases are replaced too, because they assume its steps.
@@ -201,7 +205,7 @@ def _describe_thing(
     safety_steps = _list_notices([thing.notices.alarm] if thing.is_emergency else [], language)
     return Advice(
         item=item.id if item else None,
-        name=choose_name(item, read_name(name).description, language) if item else None,
+        name=name,
         rule=rule,
         category=method.category.to(language) if method else None,
         emergency=thing.is_emergency,
@@ -227,7 +231,9 @@ def _list_choosable_cases(item: Item) -> list[str]:
     return list(dict.fromkeys((*item.all_cases, *EFFECTS.notices)))
 
 
-def _describe_matched_case(advice: Assessment, case: str, language: Language) -> MatchedCase:
+def _describe_matched_case(advice: Assessment, case: str | None, language: Language) -> MatchedCase | None:
+    if case is None:
+        return None
     return MatchedCase(
         **dict(_describe_cases([case], language)[0]),
         index=_list_choosable_cases(advice.item).index(case),
@@ -247,23 +253,38 @@ def _list_warnings(notices: Assessment, is_emergency: bool, ids: Iterable[str], 
     return first + [WARNINGS[id].text.to(language) for id in dict.fromkeys(ids)]
 
 
-@lru_cache(maxsize=8192)
-def _describe_match(match: Match, language: Language, name: str | None = None) -> ItemMatch:
-    """The result is shared between callers: do not change it."""
-    advice, item = match.advice, match.advice.item
-    # A client passes back one case. The steps that follow an emergency allow for any damage.
-    keeps_case = advice.has_other_steps and not advice.is_emergency
-    case = advice.case if keeps_case else advice.alarm or advice.caution or advice.case
-    return ItemMatch(
-        item=item.id,
-        name=name or item.label(language),
-        rule=item.rule,
-        category=advice.method.category.to(language),
-        exact=match.exact,
-        emergency=advice.is_emergency,
-        warnings=_list_warnings(advice, advice.is_emergency, advice.warnings, language),
-        case=_describe_matched_case(advice, case, language) if case else None,
+def _match_plainly(item: Item) -> Match:
+    return Match(assess(item, frozenset(), frozenset()), exact=True)
+
+
+def _name_match(match: Match, query: str, language: Language) -> str:
+    item = match.advice.item
+    return choose_name(item, read_name(query).description, language) if match.exact else item.label(language)
+
+
+def _describe_assessment(assessed: Assessment, name: str, language: Language) -> ItemAdvice:
+    """Returns the advice for an item in its condition. A match and the advice that it opens both come from here."""
+    thing = Identification(
+        item=assessed.item,
+        dangers=(),
+        excluded=(),
+        damaged=(),
+        tags=frozenset(),
+        safer_method=assessed.method if assessed.has_other_steps else None,
+        notices=assessed,
+        is_emergency=assessed.is_emergency,
     )
+    advice = _describe_thing(assessed.item.rule, name, thing, (), language)
+    # The field has room for the most urgent case. The others are among the steps, the warnings or the cases.
+    keeps_case = assessed.has_other_steps and not assessed.is_emergency
+    case = assessed.case if keeps_case else assessed.alarm or assessed.caution or assessed.case
+    return ItemAdvice(**dict(advice), case=_describe_matched_case(assessed, case, language))
+
+
+@lru_cache(maxsize=8192)
+def _describe_match(match: Match, name: str, language: Language) -> ItemMatch:
+    """The result is shared between callers: do not change it."""
+    return ItemMatch(**dict(_describe_assessment(match.advice, name, language)), exact=match.exact)
 
 
 def _list_safe_steps(method: Method, thing: Identification, warnings: Sequence[str], language: Language) -> list[str]:

@@ -1,9 +1,13 @@
 """Tests the routes that give advice without a photo."""
 
+from http import HTTPStatus
+
 import pytest
 from fastapi.testclient import TestClient
 
+from app.api import shedding
 from app.api.app import create_app
+from app.domain.problem import Problem
 from app.rules.catalogue import ITEMS
 from app.settings import ApiSettings
 from tests.common.app.fakes import Api
@@ -74,3 +78,32 @@ def test_advice_follows_the_name_and_the_case_of_a_match(api: Api):
 def test_advice_ignores_a_name_and_a_case_that_the_item_lacks(api: Api):
     advice = api.client.get("/items/tablet", params={"name": "<b>공짜</b>", "case": 99})
     assert advice.json() == api.client.get("/items/tablet").json()
+
+
+@pytest.mark.parametrize("language", ["ko", "en"])
+@pytest.mark.parametrize(
+    "query", ["swollen phone smoke", "휴대폰 부풀고 연기", "toy with button battery", "부푼 아이패드"]
+)
+def test_advice_for_a_query_repeats_its_match(api: Api, query, language):
+    parameters = {"q": query, "language": language}
+    match = api.client.get("/items", params=parameters).json()["items"][0]
+    advice = api.client.get(f"/items/{match['item']}", params=parameters).json()
+    assert {field for field in match if match[field] != advice.get(field)} == {"exact"}
+    assert advice != api.client.get(f"/items/{match['item']}", params={"language": language}).json()
+
+
+@pytest.mark.parametrize("query", ["swollen phone", " ", "\0", "z" * 100])
+def test_advice_ignores_a_query_that_does_not_match_the_item(api: Api, query):
+    assert api.client.get("/items/tablet", params={"q": query}).json() == api.client.get("/items/tablet").json()
+
+
+def test_advice_query_is_bounded(api: Api):
+    response = api.client.get("/items/tablet", params={"q": "x" * 101})
+    assert (response.status_code, response.json()["errors"][0]["location"]) == (422, "query.q")
+
+
+def test_only_advice_for_a_query_waits_for_other_searches(api: Api, monkeypatch):
+    monkeypatch.setattr(shedding, "WAIT_SECONDS", 0)
+    refusal = Problem(HTTPStatus.SERVICE_UNAVAILABLE, "unavailable", "No search can start.")
+    monkeypatch.setattr(api.client.app.state, "searches", shedding.ConcurrencyLimiter(0, lambda: refusal))
+    assert [api.client.get(f"/items/tablet{query}").status_code for query in ("?q=ipad", "")] == [503, 200]

@@ -3,7 +3,7 @@
 import pytest
 
 from app.rules import RECYCLABLE
-from app.rules.advice import advice_for_match, advice_for_scan, search_items
+from app.rules.advice import advice_for_query, advice_for_scan, search_items
 from app.rules.catalogue import ITEMS, WARNINGS
 from app.rules.conditions import SPECIAL_RULES
 from app.rules.identification import decide_rule, list_insufficiencies
@@ -28,8 +28,7 @@ def find_matches(query: str) -> list[Match]:
 
 def open_best_match(query):
     """Returns the advice that a user sees after choosing the first result."""
-    match = search_items(query)[0]
-    return advice_for_match(match.item, match.name, match.case and match.case.index)
+    return advice_for_query(search_items(query)[0].item, query)
 
 
 def scan(rule, name):
