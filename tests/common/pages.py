@@ -3,7 +3,7 @@
 import re
 import shutil
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -14,6 +14,7 @@ from playwright.sync_api import Browser, BrowserContext, Error, Locator, Page, R
 
 from app.domain.languages import Language
 from app.rules.advice import summarize_item
+from lab.clients.waiting import wait_for
 
 SUBMIT = re.compile("/classify/async$")
 STATUS = re.compile(r"/task/[^/]+/status\?")
@@ -141,6 +142,18 @@ class ScanPage:
                 if not self._network_changed:
                     return
         raise AssertionError(_UNSTABLE)
+
+    def expect_after_reload(self, element: Locator) -> None:
+        """Waits for an element while the page reloads itself. Reloads again if a network change aborts a request."""
+
+        def is_visible() -> bool:
+            if self._network_changed:
+                # The page's own reload can interrupt this one.
+                with suppress(Error):
+                    self.reload()
+            return element.is_visible()
+
+        wait_for(f"{element} to be visible", is_visible)
 
     def retry(self, button: str, url: re.Pattern[str]) -> Request:
         """Activates a retry button by keyboard, and returns its request. Repeats if a network change aborts it."""

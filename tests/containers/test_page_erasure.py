@@ -19,7 +19,8 @@ _SHOWN = "[location.href, document.documentElement.outerHTML, document.getElemen
 
 def erase(page: ScanPage) -> None:
     page.tab.once("dialog", lambda dialog: dialog.accept())
-    page.find("#erase").tap()
+    # A tap could miss the button, which moves when the history has loaded.
+    page.find("#erase").press("Enter")
 
 
 def erase_without_response(page: ScanPage, *, reaches_server: bool) -> None:
@@ -47,7 +48,8 @@ def sign_in(page: ScanPage, subject: str) -> None:
 
 def find_traces(page: ScanPage, *traces: str) -> list[str]:
     """Returns the traces that the page's elements or its storage have after an erasure."""
-    expect(page.tab.get_by_text("기록을 모두 지웠어요.").filter(visible=True)).to_be_in_viewport()
+    page.expect_after_reload(page.find("#erased"))
+    expect(page.find("#erased")).to_be_in_viewport()
     everything = page.tab.evaluate(_SHOWN) + page.read_storage()
     return [trace for trace in (";base64,", *traces) if trace in everything]
 
