@@ -23,7 +23,7 @@ export function addressOfScan({ taskId, key }) {
   return taskId ? `#scan=${taskId}` : `#sending=${key}`;
 }
 
-/** Returns the fragment of a view. Without parameters, that is the current scan. */
+/** Returns the fragment of a view that belongs to a scan, or to none. Without a view, it leads to the scan itself. */
 export function addressOf(view = {}, scan = parameters().get("scan")) {
   const entries = Object.entries({ ...view, scan });
   return `#${new URLSearchParams(entries.filter(([, value]) => value !== null && value !== undefined))}`;

@@ -27,7 +27,7 @@ export function eraseEntry() {
   history.replaceState({ erasedAt: erasedAt(), isErased: true }, "", location.pathname);
 }
 
-/** Erases the current entry if it predates an erasure, and dates it if it is new. Call this before reading the address. */
+/** Erases the current entry if it predates an erasure, and dates it if it is new. Call this before opening a view. */
 export function checkEntry() {
   if (history.state?.erasedAt === undefined) updateEntry({ erasedAt: erasedAt() });
   else if (history.state.erasedAt < erasedAt()) eraseEntry();

@@ -68,8 +68,8 @@ export function forgetScans() {
 }
 
 /**
- * Stores a photo only until it is accepted. sessionStorage comes first, because it ends with the tab. While the scans do
- * not fit, the largest photo moves to IndexedDB. Without any picture, the ids still lead to the results.
+ * Stores a photo only until it is accepted. sessionStorage comes first, because it ends with the tab. While the scans
+ * do not fit, the largest photo moves to IndexedDB. Without any picture, the ids still lead to the results.
  */
 function save() {
   for (const scan of scans.filter((scan) => scan.storedAt && (scan.taskId || !scan.isListed))) {

@@ -74,11 +74,10 @@ async function showChosenItem() {
   const view = findCorrection(parameters().get("scan"));
   if (!view) return;
   const address = addressOf(view);
+  const link = Object.assign($("corrected-link"), { href: address, textContent: texts.result.chosen });
   $("corrected").hidden = false;
-  $("corrected-link").href = address;
-  $("corrected-link").textContent = texts.result.chosen;
   const advice = await readItem(view.item, { q: view.q ?? "" }).catch(() => null);
-  if (advice && $("corrected-link").hash === address) $("corrected-link").textContent = texts.result.corrected(advice.name);
+  if (advice && link.hash === address) link.textContent = texts.result.corrected(advice.name);
 }
 
 /** Empties the scan view, and shows that an item's advice is on its way. */
