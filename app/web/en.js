@@ -242,7 +242,7 @@ export const me = {
   confirmErase: "Erase all your scans and characters? This cannot be undone.",
   erasing: "Erasing your data…",
   notErased: (reason) =>
-    `${reason}. Some data may remain, so erase it again. When you next open this page, it tries again and also erases any newer scans.`,
+    `${reason}. Some data may remain, so erase it again under “My history”. When you next open this page, it tries again and also erases any newer scans.`,
 };
 
 /** The API's situation tags, which are Korean identifiers. */

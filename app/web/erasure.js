@@ -54,7 +54,6 @@ export function showErasureStatus() {
 async function erase(showView) {
   const erased = user();
   isErasing = true;
-  $("me").open = true;
   showErasureStatus();
   // A scan that the server accepts after the erasure would survive it, under an id that the page no longer has.
   await Promise.all(uploads.values());
@@ -65,8 +64,7 @@ async function erase(showView) {
     isErasing = false;
     failureKind = answer.kind;
     showErasureStatus();
-    showView();
-    return $("erase").focus();
+    return showView();
   }
   recordErasure();
   startAfresh();

@@ -90,6 +90,7 @@ def test_erasure_includes_a_photo_that_is_being_sent(page: ScanPage, photo: Path
         page.ask(photo)
         erase(page)
         expect(page.find("#erasure-status")).to_have_text("기록을 지우고 있어요…")
+        expect(page.find("#scan")).to_be_hidden()
     assert find_traces(page) == []
     assert [scans.http.get(status_url).status_code for status_url in accepted] == [404]
 
@@ -106,10 +107,10 @@ def test_erasure_needs_a_confirmation_and_keeps_the_user_if_it_fails(page: ScanP
 
     page.tab.route(ME, FailingRoute(503, {}))
     erase(page)
-    expect(page.find("#me")).to_contain_text("다시 지워 주세요")
+    expect(page.tab.get_by_text("다시 지워 주세요")).to_be_in_viewport()
     page.find("#language").tap()
     expect(page.find("#me-summary")).to_contain_text("1 scan")
-    expect(page.find("#me")).to_contain_text("erase it again")
+    expect(page.tab.get_by_text("erase it again")).to_be_in_viewport()
     page.find("#language").click()
     assert page.tab.evaluate(USER_ID) == user
     page.find("#again").tap()
