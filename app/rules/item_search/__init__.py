@@ -8,6 +8,7 @@ from app.rules.item_search.candidates import Candidates, find_candidates
 from app.rules.item_search.description import describe
 from app.rules.item_search.effects import EFFECTS, Assessment, assess, change_item
 from app.rules.item_search.phrases import Meaning, find_meaning
+from app.rules.item_search.typos import find_mistyped_hazards
 
 
 class Reading:
@@ -54,6 +55,9 @@ def find_matching_items(reading: Reading) -> list[Match]:
         first = [best] if items or best.item is not thing else []
         others = [assess(item, conditions, frozenset()) for item in added]
         matches = [Match(advice, exact=False) for advice in (*first, *others, *(match.advice for match in matches))]
+    if not any(items.values()):
+        mistyped = find_mistyped_hazards(reading.description)
+        matches[1:1] = [Match(assess(item, conditions, frozenset()), exact=False) for item in mistyped]
     distinct: dict[str, Match] = {}
     for match in matches:
         distinct.setdefault(match.advice.item.id, match)

@@ -2,17 +2,19 @@
 
 import re
 import unicodedata
+from collections.abc import Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
 from app.rules.item_search import compounds, names
 from app.rules.item_search.text import normalize_text
-from app.rules.item_search.vocabulary import VOCABULARY
+from app.rules.item_search.vocabulary import VOCABULARY, Regex
 from app.rules.item_search.words import CONDITIONS, find_enclosing_names, find_words
 
 _CHARACTERS = 100
 _LONGEST_DESCRIPTION = 5
 """The maximum number of words that can follow a name."""
+_DETAILS = (VOCABULARY.counts, VOCABULARY.measures, VOCABULARY.failing_light)
 _APPROXIMATELY = re.compile(r"([(\[])약 ?(\d)")
 _QUALIFIER = re.compile(r"[(\[](.*?)(?:[)\]]|$)| [-|] (.*)")
 _PREPOSITION = re.compile(r"^(.+?) (?:made of|of|for|from|with|without|in|when|while|after) (.+)$")
@@ -33,22 +35,41 @@ def describe(written: str) -> Description:
     # One character can expand to many, so the limit applies afterwards.
     written = _APPROXIMATELY.sub(r"\1\2", unicodedata.normalize("NFKC", written)[:_CHARACTERS])
     text = normalize_text(written)
-    qualifiers, qualifier_words = _split(" ".join(map("".join, _QUALIFIER.findall(written))))
-    name, words = _split(_QUALIFIER.sub(" ", written))
-    features = [word for word, condition in words if CONDITIONS[condition].role == "feature"]
-    name = _move_description_first(_PREPOSITION.sub(r"\2 \1", name), features)
     # An item's own name reports nothing, because its advice already allows for what the name says. Nor does a
     # first syllable, because it is usually still being typed.
-    reported = [] if len(text) == 1 or names.find_exact_matches(text) else qualifier_words + words
-    return Description(written, text, f"{qualifiers} {name}".strip(), frozenset(condition for _, condition in reported))
+    for plain in (text, _remove_details(text, _DETAILS), _remove_details(text, _DETAILS[1:])):
+        if len(text) == 1 or names.find_exact_matches(plain):
+            return Description(written, text, plain, frozenset())
+    qualifiers, qualifier_words = _split(" ".join(map("".join, _QUALIFIER.findall(written))), _DETAILS)
+    name, words = _split(_QUALIFIER.sub(" ", written), _DETAILS)
+    if not (name or qualifiers):
+        # Nothing else is counted, so the counter is the thing: "two broken cups".
+        name, words = _split(_QUALIFIER.sub(" ", written), _DETAILS[1:])
+    features = [word for word, condition in words if CONDITIONS[condition].role == "feature"]
+    name = _move_description_first(_PREPOSITION.sub(r"\2 \1", name), features)
+    reported = frozenset(condition for _, condition in qualifier_words + words)
+    return Description(written, text, f"{qualifiers} {name}".strip(), reported)
 
 
-def _split(written: str) -> tuple[str, list[tuple[str, str]]]:
+def _remove_details(text: str, patterns: Sequence[Regex]) -> str:
+    for pattern in patterns:
+        text = " ".join(pattern.sub(lambda found: found[0] if _is_part_of_name(found) else " ", text).split())
+    return text
+
+
+def _is_part_of_name(found: re.Match[str]) -> bool:
+    """A numeral without a space before it has to follow a name: 수박한통 has an amount, but 투명한 통 has none."""
+    text, start, numeral = found.string, found.start(), found.groupdict().get("numeral", "")
+    if numeral.isalpha() and text[start - 1 : start].isalpha() and not compounds.find_head(text[:start])[1]:
+        return True
+    return any(any(find_enclosing_names(text, start, start + len(part))) for part in (numeral, found[0]) if part)
+
+
+def _split(written: str, details: Sequence[Regex]) -> tuple[str, list[tuple[str, str]]]:
     """Returns the words that help to identify the thing, and each word for a condition with that condition."""
-    text = normalize_text(written)
+    text = _remove_details(normalize_text(written), details)
     words = find_words(text)
     spans = [(word.start, word.ending) for word in words if CONDITIONS[word.condition].role == "state"]
-    spans += [it.span() for it in VOCABULARY.measures.finditer(text) if not any(find_enclosing_names(text, *it.span()))]
     removed = {index for span in spans for index in range(*span)}
     # A leading space would make the name's first word look like a question that follows a name.
     name = "".join(" " if index in removed else character for index, character in enumerate(text)).lstrip()

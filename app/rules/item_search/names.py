@@ -81,10 +81,10 @@ class _Index:
             for written, text in zip(texts, map(normalize_text, texts), strict=True)
         ]
         names.sort(key=lambda name: (name.is_alias, name.item.prior != "high"))
-        self.by_key = _group_by_key(("".join(name.units), name) for name in names)
+        self.by_key = group_by_key(("".join(name.units), name) for name in names)
         self.by_spelling = {name.text.replace(" ", ""): name.item for name in reversed(names)}
         guessable = [name for name in names if name.item.prior != "never"]
-        self.by_last_unit = _group_by_key((name.units[-1], name) for name in guessable)
+        self.by_last_unit = group_by_key((name.units[-1], name) for name in guessable)
         self.keystrokes = _index_completions((text_to_keystrokes(name.text), name.item) for name in guessable)
         korean = (name for name in guessable if not name.text.isascii())
         self.initials = _index_completions((extract_initial_consonants(name.text), name.item) for name in korean)
@@ -96,10 +96,10 @@ _get_index = cache(_Index)
 def _index_completions(entries: Iterable[tuple[str, Item]]) -> dict[str, list[tuple[str, Item]]]:
     """Groups by the first key, and by the first three. Short names come first, and then everyday items."""
     ranked = sorted(entries, key=lambda entry: (len(entry[0]), entry[1].prior != "high"))
-    return _group_by_key((start, (keys, item)) for keys, item in ranked for start in {keys[:1], keys[:3]})
+    return group_by_key((start, (keys, item)) for keys, item in ranked for start in {keys[:1], keys[:3]})
 
 
-def _group_by_key(pairs: Iterable[tuple[str, _T]]) -> dict[str, list[_T]]:
+def group_by_key(pairs: Iterable[tuple[str, _T]]) -> dict[str, list[_T]]:
     groups = defaultdict(list)
     for key, value in pairs:
         groups[key].append(value)

@@ -10,6 +10,7 @@ from app.rules import read_toml
 from app.rules.catalogue import CASES, ITEMS, METHODS, RULES
 
 _PLAIN = re.compile(r"(?!.*\b(a|an|the)\b)[a-z0-9가-힣]+( [a-z0-9가-힣]+)*")
+_CAPITAL = re.compile(r"(?!P<)[A-Z]")
 _PLAIN_TEXT = "plain lowercase text without punctuation or articles"
 
 
@@ -26,7 +27,7 @@ def require(expected: str, is_valid: Callable[[Any], object]) -> AfterValidator:
 
 Plain = Annotated[str, require(_PLAIN_TEXT, _PLAIN.fullmatch)]
 PlainOrStem = Annotated[str, require(_PLAIN_TEXT, lambda entry: _PLAIN.fullmatch(entry.removesuffix("*")))]
-Regex = Annotated[re.Pattern[str], require("lowercase", lambda regex: regex.pattern == regex.pattern.lower())]
+Regex = Annotated[re.Pattern[str], require("lowercase", lambda regex: not _CAPITAL.search(regex.pattern))]
 ItemId = Annotated[str, require("an item", ITEMS.get)]
 CaseId = Annotated[str, require("a case", CASES.get)]
 Thing = Annotated[str, require("an item, a method or a rule", (ITEMS | METHODS | RULES).get)]
@@ -57,7 +58,9 @@ class Vocabulary(BaseModel, extra="forbid", title="app/rules/item_search/vocabul
     pronouns: Regex
     parts: Regex
     packaging: Regex
+    counts: Regex
     measures: Regex
+    failing_light: Regex
     drugs: Regex
     containers: list[Plain]
     distinct_words: list[Plain]

@@ -14,7 +14,7 @@ from app.rules.item_search.effects import EFFECTS, ConditionId
 from app.rules.item_search.vocabulary import VOCABULARY, Plain, PlainOrStem, Thing
 from app.runtime.caching import cache
 
-_LONGEST_NAME = 30
+LONGEST_NAME = 30
 """The maximum number of characters of an item's name on either side of a word."""
 _NAME_END = re.compile(r"\b|(?<=[가-힣]{2})|(?<=[a-z])(?=[가-힣])")
 """A Korean name may end inside a word, but a single syllable is usually a coincidence."""
@@ -106,7 +106,7 @@ def _join(entries: Iterable[str], gap: str) -> str:
 
 def _starts_word(text: str, start: int, needs_no_space: bool) -> bool:
     """Korean may omit the space after a name: 배터리누액 has a 누액 (leak), but 이불 (duvet) has no 불 (fire)."""
-    before = text[max(start - _LONGEST_NAME, 0) : start].rpartition(" ")[2]
+    before = text[max(start - LONGEST_NAME, 0) : start].rpartition(" ")[2]
     is_distinct = needs_no_space and not text[: start + 1].endswith(WORDS.lookalikes)
     if is_distinct or before[-1:].isascii() or before.endswith("에서"):
         return True
@@ -118,7 +118,7 @@ def _find_ending(found: re.Match[str], is_stem: bool) -> int | None:
     """Returns where a Korean word ends, or None if it is only the start of another one, as 연기 is of 연기력."""
     text = found.string
     end = (VOCABULARY.verb_endings.match(text, found.end()) or found).end()
-    rest = text[end : end + _LONGEST_NAME].partition(" ")[0]
+    rest = text[end : end + LONGEST_NAME].partition(" ")[0]
     is_complete = is_stem or rest[:1].isascii() or compounds.find_head(rest)[0] == 0
     return end if is_complete else None
 
@@ -127,7 +127,7 @@ def _is_cancelled(word: Word, text: str, harmless: list[Word]) -> bool:
     """Returns whether the word is negated, is part of a harmless phrase or a name, or describes another thing."""
     previous, rest = text[: word.start].split()[-1:], text[word.ending :].lstrip()
     lists = ("negations_after", "colored_parts") if word.condition.endswith("color") else ("negations_after",)
-    followers = (follower for name in lists for follower in _find_entries(name, rest[:_LONGEST_NAME]))
+    followers = (follower for name in lists for follower in _find_entries(name, rest[:LONGEST_NAME]))
     is_negated = WORDS.negations_before.intersection(previous) or any(follower.start == 0 for follower in followers)
     if is_negated or any(_hides(phrase, word, text) for phrase in harmless):
         return True
@@ -147,8 +147,8 @@ def _is_cancelled(word: Word, text: str, harmless: list[Word]) -> bool:
 
 def find_enclosing_names(text: str, start: int, end: int) -> Iterator[tuple[Item, bool]]:
     """Yields the item of each longer name that includes the range's end, and whether the name ends the text."""
-    starts = [at for at in range(max(end - _LONGEST_NAME, 0), end) if at in (0, start) or text[at - 1] == " "]
-    for last in range(end, min(end + _LONGEST_NAME, len(text)) + 1):
+    starts = [at for at in range(max(end - LONGEST_NAME, 0), end) if at in (0, start) or not text[at - 1].isalpha()]
+    for last in range(end, min(end + LONGEST_NAME, len(text)) + 1):
         if text[last - 1] != " " and _NAME_END.match(text, last):
             for first in starts:
                 if (first < start or last > end) and (item := names.find_literally(text[first:last])):
