@@ -108,13 +108,13 @@ class RuleSummary(BaseModel):
 def list_items(language: Language) -> list[ItemMatch]:
     """Returns all items, sorted by name."""
     items = sorted(ITEMS.values(), key=lambda item: item.label(language).casefold())
-    return [_describe_match(_match_plainly(item), item.label(language), language) for item in items]
+    return [_describe_match(Match(assess(item), exact=True), "", language) for item in items]
 
 
 def search_items(query: str, language: Language = DEFAULT_LANGUAGE, limit: int | None = 20) -> list[ItemMatch]:
     """Returns the items that match a Korean or English query, best match first, with their names in ``language``."""
     matches = find_matching_items(read_name(query))[:limit]
-    return [_describe_match(match, _name_match(match, query, language), language) for match in matches]
+    return [_describe_match(match, query if match.exact else "", language) for match in matches]
 
 
 def summarize_item(item: str, language: Language) -> ItemSummary:
@@ -148,18 +148,15 @@ def describe_rule(rule: str, language: Language = DEFAULT_LANGUAGE) -> RuleSumma
 def advice_for_query(item: str, query: str, language: Language = DEFAULT_LANGUAGE) -> ItemAdvice:
     """Returns the advice that the item's match in ``search_items`` summarizes, or else the item's plain advice."""
     matches = (match for match in find_matching_items(read_name(query)) if match.advice.item.id == item)
-    if match := next(matches, None):
-        return _describe_assessment(match.advice, _name_match(match, query, language), language)
-    return advice_for_match(item, "", None, language)
+    match = next(matches, Match(assess(ITEMS[item]), exact=False))
+    return _describe_item(match.advice, query if match.exact else "", language)
 
 
 def advice_for_match(item: str, name: str, case: int | None, language: Language = DEFAULT_LANGUAGE) -> ItemAdvice:
     """Returns an item's advice for the name and the case's index of a search match. Unknown ones are ignored."""
-    match = _match_plainly(ITEMS[item])
-    chosen = next((id for index, id in enumerate(_list_choosable_cases(ITEMS[item])) if index == case), None)
-    assessed = add_case(match.advice, chosen) if chosen else match.advice
-    advice = _describe_assessment(assessed, _name_match(match, name, language), language)
-    return advice.model_copy(update={"case": _describe_matched_case(assessed, chosen, language)})
+    plain = assess(ITEMS[item])
+    chosen = next((id for index, id in enumerate(_list_choosable_cases(plain.item)) if index == case), None)
+    return _describe_item(add_case(plain, chosen) if chosen else plain, name, language)
 
 
 def advice_for_scan(
@@ -177,13 +174,11 @@ def advice_for_scan(
     item that the name suggests adds its warnings, and its steps as a case if the rule excludes it. A dangerous
     condition, such as a swollen battery, replaces the steps. A notice about fire or gas comes before them.
     """
-    thing = identify(rule, name, tags)
-    label = choose_name(thing.item, read_name(name or "").description, language) if thing.item else None
-    return _describe_thing(rule, label, thing, guesses, language)
+    return _describe_thing(rule, name or "", identify(rule, name, tags), guesses, language)
 
 
 def _describe_thing(
-    rule: str | None, name: str | None, thing: Identification, guesses: Sequence[Guess], language: Language
+    rule: str | None, name: str, thing: Identification, guesses: Sequence[Guess], language: Language
 ) -> Advice:
     item = thing.item
     odds = [(ITEMS[guess.item], guess.probability) for guess in guesses if guess.item in ITEMS]
@@ -203,16 +198,17 @@ def _describe_thing(
         steps, cases = list_disposal_steps(method, language), _describe_cases(method.cases, language)
         warnings += method.warnings
     safety_steps = _list_notices([thing.notices.alarm] if thing.is_emergency else [], language)
+    notices = _list_notices([None if thing.is_emergency else thing.notices.alarm, thing.notices.caution], language)
     return Advice(
         item=item.id if item else None,
-        name=name,
+        name=choose_name(item, read_name(name).description, language) if item else None,
         rule=rule,
         category=method.category.to(language) if method else None,
         emergency=thing.is_emergency,
         safety_steps=safety_steps,
         disposal_steps=safety_steps + steps,
         cases=cases,
-        warnings=_list_warnings(thing.notices, thing.is_emergency, warnings, language),
+        warnings=notices + [WARNINGS[id].text.to(language) for id in dict.fromkeys(warnings)],
         notice=_NOTICE.to(language),
     )
 
@@ -231,9 +227,7 @@ def _list_choosable_cases(item: Item) -> list[str]:
     return list(dict.fromkeys((*item.all_cases, *EFFECTS.notices)))
 
 
-def _describe_matched_case(advice: Assessment, case: str | None, language: Language) -> MatchedCase | None:
-    if case is None:
-        return None
+def _describe_matched_case(advice: Assessment, case: str, language: Language) -> MatchedCase:
     return MatchedCase(
         **dict(_describe_cases([case], language)[0]),
         index=_list_choosable_cases(advice.item).index(case),
@@ -247,44 +241,21 @@ def _list_notices(cases: Iterable[str | None], language: Language) -> list[str]:
     return [_IF_THEN.to(language).format(case.when, case.then[0].lower() + case.then[1:]) for case in described]
 
 
-def _list_warnings(notices: Assessment, is_emergency: bool, ids: Iterable[str], language: Language) -> list[str]:
-    """The notices come first, unless the alarm is a step of an emergency."""
-    first = _list_notices([None if is_emergency else notices.alarm, notices.caution], language)
-    return first + [WARNINGS[id].text.to(language) for id in dict.fromkeys(ids)]
-
-
-def _match_plainly(item: Item) -> Match:
-    return Match(assess(item, frozenset(), frozenset()), exact=True)
-
-
-def _name_match(match: Match, query: str, language: Language) -> str:
-    item = match.advice.item
-    return choose_name(item, read_name(query).description, language) if match.exact else item.label(language)
-
-
-def _describe_assessment(assessed: Assessment, name: str, language: Language) -> ItemAdvice:
+def _describe_item(assessed: Assessment, name: str, language: Language) -> ItemAdvice:
     """Returns the advice for an item in its condition. A match and the advice that it opens both come from here."""
-    thing = Identification(
-        item=assessed.item,
-        dangers=(),
-        excluded=(),
-        damaged=(),
-        tags=frozenset(),
-        safer_method=assessed.method if assessed.has_other_steps else None,
-        notices=assessed,
-        is_emergency=assessed.is_emergency,
-    )
+    safer_method = assessed.method if assessed.has_other_steps else None
+    thing = Identification(assessed.item, safer_method, assessed, assessed.is_emergency)
     advice = _describe_thing(assessed.item.rule, name, thing, (), language)
     # The field has room for the most urgent case. The others are among the steps, the warnings or the cases.
     keeps_case = assessed.has_other_steps and not assessed.is_emergency
     case = assessed.case if keeps_case else assessed.alarm or assessed.caution or assessed.case
-    return ItemAdvice(**dict(advice), case=_describe_matched_case(assessed, case, language))
+    return ItemAdvice(**dict(advice), case=_describe_matched_case(assessed, case, language) if case else None)
 
 
 @lru_cache(maxsize=8192)
 def _describe_match(match: Match, name: str, language: Language) -> ItemMatch:
     """The result is shared between callers: do not change it."""
-    return ItemMatch(**dict(_describe_assessment(match.advice, name, language)), exact=match.exact)
+    return ItemMatch(**dict(_describe_item(match.advice, name, language)), exact=match.exact)
 
 
 def _list_safe_steps(method: Method, thing: Identification, warnings: Sequence[str], language: Language) -> list[str]:

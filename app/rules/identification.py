@@ -38,19 +38,19 @@ _WAIT = Text("불이 붙었거나 가스가 새지 않는지 먼저 확인해 �
 class Identification(NamedTuple):
     item: Item | None
     """The thing's item, if it belongs to the rule."""
-    dangers: tuple[Item, ...]
-    """The other dangerous items that the thing may be or contain."""
-    excluded: tuple[Item, ...]
-    """The items that the thing may be or contain, and that must not be disposed of under the rule."""
-    damaged: tuple[Item, ...]
-    """The dangers that result from damage. Their precautions apply under any rule."""
-    tags: frozenset[str]
-    """The model's tags, and those that the name implies."""
     safer_method: Method | None
     """The method that replaces the thing's own, because its name or a tag reports a dangerous condition."""
     notices: Assessment
     """The most urgent advice for anything that the thing may be. Its alarm and its caution apply."""
     is_emergency: bool
+    dangers: tuple[Item, ...] = ()
+    """The other dangerous items that the thing may be or contain."""
+    excluded: tuple[Item, ...] = ()
+    """The items that the thing may be or contain, and that must not be disposed of under the rule."""
+    damaged: tuple[Item, ...] = ()
+    """The dangers that result from damage. Their precautions apply under any rule."""
+    tags: frozenset[str] = frozenset()
+    """The model's tags, and those that the name implies."""
 
 
 def decide_rule(rule: str | None, name: str | None, tags: Sequence[str]) -> str | None:
@@ -97,7 +97,7 @@ def identify(rule: str | None, name: str | None, tags: Sequence[str]) -> Identif
     safer_method = _find_safer_method(rule, own, all_tags, methods) if rule else None
     notices = max(assessed, key=lambda it: (it.is_emergency, bool(it.alarm), bool(it.caution), len(it.warnings)))
     is_emergency = notices.is_emergency or bool(notices.alarm and not (candidates or reading.candidates.is_known))
-    return Identification(item, dangers, excluded, damaged, all_tags, safer_method, notices, is_emergency)
+    return Identification(item, safer_method, notices, is_emergency, dangers, excluded, damaged, all_tags)
 
 
 def list_insufficiencies(rule: str, name: str | None, tags: Sequence[str], language: Language) -> list[str]:

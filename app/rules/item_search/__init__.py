@@ -41,11 +41,11 @@ read_name = lru_cache(maxsize=1024)(Reading)
 def find_matching_items(reading: Reading) -> list[Match]:
     """Returns the matching items: exact matches first, then guesses, best first."""
     (items, is_known, with_battery), conditions = reading.candidates, reading.conditions
-    matches = [Match(assess(item, conditions, frozenset()), exact) for item, exact in items.items()]
+    matches = [Match(assess(item, conditions), exact) for item, exact in items.items()]
     thing = next(iter(items), ITEMS["unrecyclable-object"])
     best = assess(thing, conditions, conditions)
     if (notice := best.alarm or best.caution) and not is_known:
-        stand_in = assess(ITEMS[EFFECTS.notices[notice].item], conditions, frozenset())
+        stand_in = assess(ITEMS[EFFECTS.notices[notice].item], conditions)
         best = stand_in._replace(gained=(best.item, *best.gained))
     if with_battery and "battery" not in best.warnings:
         gained = (*best.gained, *with_battery, ITEMS["item-with-battery"])
@@ -53,11 +53,10 @@ def find_matching_items(reading: Reading) -> list[Match]:
     if added := [item for item in (best.item, *best.gained) if item not in (thing, change_item(thing, conditions))]:
         # The name reports a danger that its item does not allow for, so every match is a guess.
         first = [best] if items or best.item is not thing else []
-        others = [assess(item, conditions, frozenset()) for item in added]
+        others = [assess(item, conditions) for item in added]
         matches = [Match(advice, exact=False) for advice in (*first, *others, *(match.advice for match in matches))]
     if not any(items.values()):
-        mistyped = find_mistyped_hazards(reading.description)
-        matches[1:1] = [Match(assess(item, conditions, frozenset()), exact=False) for item in mistyped]
+        matches[1:1] = [Match(assess(it, conditions), exact=False) for it in find_mistyped_hazards(reading.description)]
     distinct: dict[str, Match] = {}
     for match in matches:
         distinct.setdefault(match.advice.item.id, match)

@@ -2,7 +2,6 @@
 
 import re
 import unicodedata
-from collections.abc import Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -14,7 +13,7 @@ from app.rules.item_search.words import CONDITIONS, find_enclosing_names, find_w
 _CHARACTERS = 100
 _LONGEST_DESCRIPTION = 5
 """The maximum number of words that can follow a name."""
-_DETAILS = (VOCABULARY.counts, VOCABULARY.measures, VOCABULARY.failing_light)
+_AMOUNTS = (VOCABULARY.counts, VOCABULARY.measures)
 _APPROXIMATELY = re.compile(r"([(\[])약 ?(\d)")
 _QUALIFIER = re.compile(r"[(\[](.*?)(?:[)\]]|$)| [-|] (.*)")
 _PREPOSITION = re.compile(r"^(.+?) (?:made of|of|for|from|with|without|in|when|while|after) (.+)$")
@@ -36,24 +35,22 @@ def describe(written: str) -> Description:
     written = _APPROXIMATELY.sub(r"\1\2", unicodedata.normalize("NFKC", written)[:_CHARACTERS])
     text = normalize_text(written)
     # An item's own name reports nothing, because its advice already allows for what the name says. Nor does a
-    # first syllable, because it is usually still being typed.
-    for plain in (text, _remove_details(text, _DETAILS), _remove_details(text, _DETAILS[1:])):
+    # first syllable, because it is usually still being typed. A counter may complete a name: "water 2 bottles".
+    for plain in (_remove(text, VOCABULARY.failing_light, *_AMOUNTS), _remove(text, VOCABULARY.measures)):
         if len(text) == 1 or names.find_exact_matches(plain):
             return Description(written, text, plain, frozenset())
-    qualifiers, qualifier_words = _split(" ".join(map("".join, _QUALIFIER.findall(written))), _DETAILS)
-    name, words = _split(_QUALIFIER.sub(" ", written), _DETAILS)
-    if not (name or qualifiers):
-        # Nothing else is counted, so the counter is the thing: "two broken cups".
-        name, words = _split(_QUALIFIER.sub(" ", written), _DETAILS[1:])
+    qualifiers, qualifier_words = _split(" ".join(map("".join, _QUALIFIER.findall(written))))
+    name, words = _split(_QUALIFIER.sub(" ", written))
     features = [word for word, condition in words if CONDITIONS[condition].role == "feature"]
     name = _move_description_first(_PREPOSITION.sub(r"\2 \1", name), features)
     reported = frozenset(condition for _, condition in qualifier_words + words)
     return Description(written, text, f"{qualifiers} {name}".strip(), reported)
 
 
-def _remove_details(text: str, patterns: Sequence[Regex]) -> str:
+def _remove(text: str, *patterns: Regex) -> str:
     for pattern in patterns:
-        text = " ".join(pattern.sub(lambda found: found[0] if _is_part_of_name(found) else " ", text).split())
+        if not names.find_exact_matches(text):
+            text = " ".join(pattern.sub(lambda found: found[0] if _is_part_of_name(found) else " ", text).split())
     return text
 
 
@@ -65,11 +62,12 @@ def _is_part_of_name(found: re.Match[str]) -> bool:
     return any(any(find_enclosing_names(text, start, start + len(part))) for part in (numeral, found[0]) if part)
 
 
-def _split(written: str, details: Sequence[Regex]) -> tuple[str, list[tuple[str, str]]]:
+def _split(written: str) -> tuple[str, list[tuple[str, str]]]:
     """Returns the words that help to identify the thing, and each word for a condition with that condition."""
-    text = _remove_details(normalize_text(written), details)
+    text = _remove(normalize_text(written), VOCABULARY.failing_light)
     words = find_words(text)
     spans = [(word.start, word.ending) for word in words if CONDITIONS[word.condition].role == "state"]
+    spans += [found.span() for pattern in _AMOUNTS for found in pattern.finditer(text) if not _is_part_of_name(found)]
     removed = {index for span in spans for index in range(*span)}
     # A leading space would make the name's first word look like a question that follows a name.
     name = "".join(" " if index in removed else character for index, character in enumerate(text)).lstrip()

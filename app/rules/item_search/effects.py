@@ -94,7 +94,7 @@ def change_item(item: Item, conditions: frozenset[str]) -> Item:
 
 
 @lru_cache(maxsize=4096)
-def assess(thing: Item, conditions: frozenset[str], named: frozenset[str]) -> Assessment:
+def assess(thing: Item, conditions: frozenset[str] = frozenset(), named: frozenset[str] = frozenset()) -> Assessment:
     """Returns the advice for a thing in these conditions. Only the ``named`` ones can bring in another item's steps."""
     item = change_item(thing, conditions)
     # A damaged button cell can still be swallowed.

@@ -10,7 +10,6 @@ from app.rules import read_toml
 from app.rules.catalogue import CASES, ITEMS, METHODS, RULES
 
 _PLAIN = re.compile(r"(?!.*\b(a|an|the)\b)[a-z0-9가-힣]+( [a-z0-9가-힣]+)*")
-_CAPITAL = re.compile(r"(?!P<)[A-Z]")
 _PLAIN_TEXT = "plain lowercase text without punctuation or articles"
 
 
@@ -27,7 +26,7 @@ def require(expected: str, is_valid: Callable[[Any], object]) -> AfterValidator:
 
 Plain = Annotated[str, require(_PLAIN_TEXT, _PLAIN.fullmatch)]
 PlainOrStem = Annotated[str, require(_PLAIN_TEXT, lambda entry: _PLAIN.fullmatch(entry.removesuffix("*")))]
-Regex = Annotated[re.Pattern[str], require("lowercase", lambda regex: not _CAPITAL.search(regex.pattern))]
+Regex = Annotated[re.Pattern[str], require("lowercase", lambda regex: not re.search("(?!P<)[A-Z]", regex.pattern))]
 ItemId = Annotated[str, require("an item", ITEMS.get)]
 CaseId = Annotated[str, require("a case", CASES.get)]
 Thing = Annotated[str, require("an item, a method or a rule", (ITEMS | METHODS | RULES).get)]

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from app.rules.advice import advice_for_match, advice_for_scan, search_items
+from app.rules.advice import advice_for_query, advice_for_scan, search_items
 from app.rules.catalogue import ITEMS, Item
 from app.rules.identification import decide_rule
 from app.rules.item_search import read_name
@@ -27,7 +27,7 @@ def list_disagreements(item: Item, name: str) -> Iterator[str]:
     if match is None or read_name(name).conditions.isdisjoint(DANGERS):
         return
     scan = advice_for_scan(decide_rule(item.rule, name, []), name)
-    chosen = advice_for_match(match.item, match.name, match.case and match.case.index)
+    chosen = advice_for_query(match.item, name)
     if (match.warnings or match.emergency) and not (scan.warnings or scan.emergency):
         yield f"{name}: only the search warns"
     if match.emergency and not any("119" in text for text in (*scan.safety_steps, *scan.warnings)):

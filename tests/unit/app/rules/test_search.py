@@ -244,8 +244,8 @@ def test_whole_word_beats_a_typo_or_a_fragment(query, item):
     assert best(query)[0] == item
 
 
-@pytest.mark.parametrize("query", ["혼합 색상", "propone", "tomatoz", "asbestus"])
-def test_typo_suggests_neither_food_nor_a_hazard(query):
+@pytest.mark.parametrize("query", ["혼합 색상", "tomatoz"])
+def test_typo_suggests_no_food(query):
     assert find_matches(query) == []
 
 
@@ -322,6 +322,28 @@ def test_size_or_count_needs_no_space(size):
     ],
 )
 def test_size_or_color_counts_where_the_item_depends_on_it(query, item):
+    assert best(query)[0] == item
+
+
+@pytest.mark.parametrize(
+    ("query", "item"),
+    [
+        ("iphone13", "mobile-phone"),
+        ("3통수박", "melon"),
+        ("생수500mlx6개", "clear-water-bottle"),
+        ("two bags of clothes", "clothes"),
+        ("500 sheets of paper", "office-paper"),
+        ("2 bottles of water", "clear-water-bottle"),
+        ("맥주 3병", "beer-bottle"),
+        ("3 boxes", "cardboard-box"),
+        ("2 bottle brushes", "scrub-brush"),
+        ("자두박스", "cardboard-box"),
+        ("투명한 컵", "mug"),
+        ("비타500 병", "tonic-drink-bottle"),
+        ("zorbex 30 tablets", "pills"),
+    ],
+)
+def test_counter_is_told_from_the_thing(query, item):
     assert best(query)[0] == item
 
 
