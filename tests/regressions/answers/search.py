@@ -1,6 +1,7 @@
 """Answers a name as the search does, and as a scan does whose model has chosen this name, rule and tags."""
 
 from app.rules import RECYCLABLE, rule_categories
+from app.rules import advice as advice_module
 from app.rules.advice import advice_for_match, list_disposal_steps, search_items
 from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, WARNINGS
 from app.steps import chain
@@ -21,10 +22,13 @@ def answer(name, rule, tags, is_harmless):
 
 
 def search(name, rule):
-    """The steps are those of the page that the best match leads to."""
+    """The steps are those of the page that the best match leads to. Only newer commits pass the query to it."""
     for match in search_items(name, "en", limit=1):
-        steps = advice_for_match(match.item, "", match.case and match.case.index, "en").disposal_steps
-        return summarize(match, steps, expected_bin=rule, is_rewarded=False)
+        if hasattr(advice_module, "advice_for_query"):
+            opened = advice_module.advice_for_query(match.item, name, "en")
+        else:
+            opened = advice_for_match(match.item, "", match.case and match.case.index, "en")
+        return summarize(match, opened.disposal_steps, expected_bin=rule, is_rewarded=False)
     return None
 
 
