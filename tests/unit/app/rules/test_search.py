@@ -339,6 +339,7 @@ def test_size_or_color_counts_where_the_item_depends_on_it(query, item):
         ("2 bottle brushes", "scrub-brush"),
         ("자두박스", "cardboard-box"),
         ("투명한 컵", "mug"),
+        ("연두 냄비", "cooking-pot"),
         ("비타500 병", "tonic-drink-bottle"),
         ("zorbex 30 tablets", "pills"),
     ],
