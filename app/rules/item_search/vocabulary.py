@@ -26,7 +26,7 @@ def require(expected: str, is_valid: Callable[[Any], object]) -> AfterValidator:
 
 Plain = Annotated[str, require(_PLAIN_TEXT, _PLAIN.fullmatch)]
 PlainOrStem = Annotated[str, require(_PLAIN_TEXT, lambda entry: _PLAIN.fullmatch(entry.removesuffix("*")))]
-Regex = Annotated[re.Pattern[str], require("lowercase", lambda regex: regex.pattern == regex.pattern.lower())]
+Regex = Annotated[re.Pattern[str], require("lowercase", lambda regex: not re.search("(?!P<)[A-Z]", regex.pattern))]
 ItemId = Annotated[str, require("an item", ITEMS.get)]
 CaseId = Annotated[str, require("a case", CASES.get)]
 Thing = Annotated[str, require("an item, a method or a rule", (ITEMS | METHODS | RULES).get)]
@@ -57,7 +57,9 @@ class Vocabulary(BaseModel, extra="forbid", title="app/rules/item_search/vocabul
     pronouns: Regex
     parts: Regex
     packaging: Regex
+    counts: Regex
     measures: Regex
+    failing_light: Regex
     drugs: Regex
     containers: list[Plain]
     distinct_words: list[Plain]
