@@ -11,6 +11,9 @@ skipped.
 
 A scan fails if it loses its message too often, or if its status has not changed for as long as a scan is kept. Every
 scan therefore ends, even without a broker or workers.
+
+A lost retry resumes when it would have been due, which takes up to seven minutes for a reward's last retry. A scan can
+be resumed needlessly if its worker was killed, or could not reach Redis for half a minute.
 """
 
 import logging

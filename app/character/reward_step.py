@@ -2,6 +2,9 @@
 
 Every part is idempotent: Character repeats its decision, the savers ignore known rows, and an unchanged reward does not
 change the record.
+
+If the broker loses messages while Character is unavailable, a scan that earns no reward can be missing from ``GET
+/me``.
 """
 
 import logging

@@ -3,6 +3,10 @@
 The status decides first. Providers use some statuses differently, though: a wrong key is a 401 at OpenAI and a 400 at
 Google, and a 403 may be a missing permission or a refused image. In such cases the error's text decides.
 An error that no row matches may concern one call or all of them, which the client finds out with a probe.
+
+The probe can mislead. Scans fail if the server answers probes but no photos. If it never answers a prompt without a
+photo, one error can make a scan wait for 50 minutes. If a model's replicas report crashes with an unknown error, one
+photo can cause seven crashes instead of four.
 """
 
 from collections.abc import Callable, Container

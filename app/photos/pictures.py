@@ -1,5 +1,7 @@
 """Validates uploaded photos, rotates them upright, shrinks them and removes their metadata.
 
+An animation or a motion photo gives its first frame. Colour profiles are ignored, and transparent areas become white.
+
 Nothing here limits the memory or the time that a photo takes. Prepare a user's photo only through ``pool.py``.
 """
 

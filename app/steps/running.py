@@ -1,4 +1,11 @@
-"""Runs a step of a scan under its lease, so that it takes effect once however often its message is delivered."""
+"""Runs a step of a scan under its lease, so that it takes effect once however often its message is delivered.
+
+One crashing photo can interrupt a harmless scan three times, so a restart or a second such photo during its last
+attempt fails it. Such a photo, or three restarts in a row, can leave up to 32 steps to run one at a time. Steps with
+two interruptions wait behind them.
+
+If a failover loses an earlier step's output, as on ElastiCache, the scan can fail as ``input_expired``.
+"""
 
 import json
 import logging

@@ -2,6 +2,9 @@
 
 RabbitMQ counts a failed delivery for each message that a stopping worker returns. The first time is harmless, and the
 message keeps its place in the queue. A redelivered message is replaced by a copy, whose count starts at zero.
+
+Each message that the worker holds still uses one delivery if one of the worker's queues is deleted, or if it cannot
+publish during its shutdown.
 """
 
 import logging

@@ -1,4 +1,7 @@
-"""Celery's worker, with the application's settings, health checks and a shutdown timeout."""
+"""Celery's worker, with the application's settings, health checks and a shutdown timeout.
+
+A shutdown waits for one model call. If a slow probe precedes or follows the call, another worker may have to repeat it.
+"""
 
 import logging
 import os

@@ -1,4 +1,8 @@
-"""Presents the resources of pulumi-rabbitmq as the topology operator's, so that the same code reads both."""
+"""Presents the resources of pulumi-rabbitmq as the topology operator's, so that the same code reads both.
+
+Each provider counts as a separate broker of an unknown series. Tests use the provider's input format, but do not run
+its plugin.
+"""
 
 import json
 import re

@@ -62,7 +62,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(2700)]
 
 EARLY_RELEASE = RELEASES[1]
 STORES = ("rabbitmq", "redis", "postgres")
-ANNOUNCED_RESTARTS = ("rabbitmq",)
+ANNOUNCED_RESTARTS = ("rabbitmq", "redis")
 """The stores that restart according to "Before you upgrade"."""
 ACCESS = f"--set clientCidrs={NODE_RANGE} --set allowedHosts=scan.example --set imageUrlDownloader=model"
 """Prod's clients call it from the host without tokens, and only the lab's model knows their URLs."""

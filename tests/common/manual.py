@@ -110,7 +110,6 @@ EXEMPT = {
     ),
     r"python3 -m eco2 check ": "tests/unit/cli/check runs it, and compares its output with the page",
     r".* \| eco2 check -$": "it needs the reader's own broker or chart; tests/unit/cli/check pipes both formats",
-    r"python3 -m eco2$": "it is the name of the command in a checkout",
     r"eco2 (lab up --no-deploy|setup .* localhost:5000/eco2)$": "test_own_cluster.py runs these with more flags",
     r"ollama pull ": "the tests cannot reach Ollama's registry; test_ollama.py imports a smaller model",
     r"llama-server ": "the tests install only Ollama",

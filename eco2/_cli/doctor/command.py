@@ -9,6 +9,7 @@ from eco2._cli.doctor.backups import check_backups
 from eco2._cli.doctor.finalizers import check_finalizers
 from eco2._cli.doctor.isolation import check_isolation
 from eco2._cli.doctor.operators import check_operators
+from eco2._cli.doctor.redis_rewrites import check_redis_rewrites
 from eco2._cli.doctor.remedies import update_command
 from eco2._cli.findings import Finding, Severity, failed_finding, warning_finding
 from eco2._cli.images.replaced import find_images_released_elsewhere
@@ -77,6 +78,7 @@ def examine_stack(stack: Stack, cluster: ClusterClient, order: trial.ScanRequest
     balancers = list(deployed.load_balancers(objects))
     yield from (*check_operators(cluster, objects), *obstacles, *check_finalizers(objects), *balancers)
     yield from check_backups(objects)
+    yield from check_redis_rewrites(cluster, objects)
     if tests_isolation:
         yield check_isolation(cluster, objects.objects_of_kind("Pod"))
     yield from apps.check_apps(stack, cluster, objects)

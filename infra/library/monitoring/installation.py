@@ -35,21 +35,18 @@ _RESOURCES = Resources(cpu_request="100m", cpu_limit="1", memory_request="256Mi"
 
 
 class Monitoring(pulumi.ComponentResource):
-    """Installs prometheus-operator and Prometheus in a cluster that has neither. Use it at most once per cluster.
+    """Installs prometheus-operator and Prometheus, without Grafana. Use it at most once per cluster.
 
-    Pass its ``cluster`` attribute to the other components to monitor them. Another stack can use the same Prometheus by
-    setting ``prometheus_namespace``, so Prometheus may list the pods and Services of every namespace.
-
-    Grafana is not included, and no pod may connect to Prometheus. To open it, forward port 9090 of the Service
-    ``prometheus``. See docs/how-to/monitoring.md.
+    Another stack can use it by setting ``prometheus_namespace``, so Prometheus may list the pods and Services of every
+    namespace. See docs/how-to/monitoring.md.
     """
 
     cluster: Cluster
-    """The ``Cluster`` with this Prometheus. Brokers that receive it are monitored, and so are their apps."""
+    """Pass this to the components that you want to monitor."""
     namespace: str
     """The namespace of Prometheus."""
     url: pulumi.Output[str]
-    """The URL of Prometheus within the cluster. A client such as Grafana needs a NetworkPolicy of yours."""
+    """Prometheus' URL within the cluster. A client needs a NetworkPolicy of yours."""
 
     @accepts_inputs
     def __init__(
@@ -67,16 +64,14 @@ class Monitoring(pulumi.ComponentResource):
     ) -> None:
         """
         Args:
-            name: The namespace to create and install into.
-            cluster: The Kubernetes cluster, with the operator's manifest, its checksum and the images. ``None`` uses
-                the stack's settings.
-            storage: The size of Prometheus' volume. The oldest data is deleted when it is 80 % full.
+            name: The namespace to create.
+            cluster: Defaults to the stack's settings.
+            storage: Prometheus' volume. The oldest data is deleted when it is 80 % full.
             retention_days: How many days metrics are kept.
             resources: The CPU and memory of Prometheus.
-            metrics_ports: The pod ports that your own ServiceMonitors scrape. Ports 5555, 9000, 9187 and 15692 are
-                always allowed.
-            receivers: Where to send alerts. Setting this also installs Alertmanager.
-            replicas: The number of Prometheus pods and of Alertmanager pods. Replicas run on different nodes.
+            metrics_ports: The pod ports that your own ServiceMonitors scrape.
+            receivers: Installs Alertmanager with these receivers.
+            replicas: The number of Prometheus pods and of Alertmanager pods.
         """
         cluster = cluster or cluster_from_config()
         resource_name = name

@@ -23,21 +23,18 @@ _SERVICE = re.compile(r"[^.]+\.(?P<namespace>[^.]+)\.svc(\..*)?")
 @accepts_inputs
 @dataclass(frozen=True, kw_only=True)
 class AlertReceivers:
-    """Where Alertmanager sends alerts. Set at least one URL. Each receiver gets every alert.
-
-    The URLs are secret, so the NetworkPolicies are derived from ``ports``, ``cidrs`` and ``namespace`` instead.
-    """
+    """Where Alertmanager sends every alert. Set at least one URL. The other arguments allow the connections."""
 
     webhook_url: pulumi.Input[str] | None = field(default=None, repr=False)
-    """A URL that receives Alertmanager's JSON in a POST request."""
+    """A URL that receives Alertmanager's JSON."""
     slack_url: pulumi.Input[str] | None = field(default=None, repr=False)
-    """The URL of a Slack incoming webhook, or of a compatible service."""
+    """A Slack incoming webhook."""
     ports: InputList[int] = (_HTTPS,)
-    """The receivers' ports. For a Service in the cluster, use the ports of its pods."""
+    """The receivers' ports. For a Service, use those of its pods."""
     cidrs: InputList[str] = ()
-    """The receivers' address ranges. If neither this nor ``namespace`` is set, any public address is allowed."""
+    """The receivers' addresses. Without these or ``namespace``, any public address is allowed."""
     namespace: pulumi.Input[str] = ""
-    """The namespace of a receiver that is a Service in the cluster."""
+    """The namespace of a receiver in the cluster."""
 
     def __post_init__(self) -> None:
         if not self._urls:

@@ -30,28 +30,25 @@ _MIN_MEMORY = "64Mi"
 
 
 class Redis(Store):
-    """Runs a persistent Redis in its own namespace, with default-deny NetworkPolicies.
+    """Runs a persistent Redis, in a namespace that denies other traffic. It never evicts keys, so give cache entries a
+    timeout.
 
-    The component is ready when every server is ready. Clients must depend on it. Redis never evicts keys, so give cache
-    entries a timeout. See docs/explanation/failover.md for the failures that it survives. It has alerts
-    if the cluster has a Prometheus.
-
-    In the ``uses`` argument of ``CeleryApp``, it provides the URL ``redis://:{password}@{host}:{port}/0``. With
-    ``high_availability``, there is no single URL: use ``format`` instead.
+    In ``uses``, it provides the URL ``redis://:{password}@{host}:{port}/0``. With ``high_availability``, use ``format``
+    instead, and see docs/explanation/failover.md.
     """
 
     namespace: pulumi.Input[str]
-    """The namespace of the servers."""
+    """The servers' namespace."""
     host: pulumi.Input[str]
-    """The hostname within the cluster. With ``high_availability``, clients must ask the ``sentinels`` instead."""
+    """The hostname. With ``high_availability``, ask the ``sentinels`` instead."""
     port: int
-    """The port of the servers."""
+    """The servers' port."""
     sentinels: tuple[pulumi.Input[str], ...]
-    """The Sentinels as ``host:port``, or empty without ``high_availability``. They use the same password."""
+    """The Sentinels, as ``host:port``."""
     primary_name: str
-    """The name by which clients ask the Sentinels for the primary."""
+    """The primary's name among the Sentinels."""
     password: pulumi.Output[str]
-    """The password of servers and Sentinels, as a secret."""
+    """The password of servers and Sentinels."""
     service_name: pulumi.Output[str]
     """The Service behind ``host``."""
     secret_name: pulumi.Output[str]
@@ -75,18 +72,16 @@ class Redis(Store):
     ) -> None:
         """
         Args:
-            name: The name of the servers' StatefulSet, and of the Secret with the key ``password``.
-            password: At least 16 characters from ``A-Z a-z 0-9 . _ ~ + / = -``. ``None`` generates one and stores it in
-                the Secret ``NAME-password``.
-            clients: The namespaces whose pods may connect, in addition to the apps that list this Redis in ``uses``.
-            high_availability: Runs three servers and three Sentinels on three nodes. Turning it on or off keeps the
-                data. The volumes then contain the password.
-            cluster: The Kubernetes cluster: its StorageClass, nodes, DNS, Prometheus and images. ``None`` uses the
-                stack's settings.
-            namespace: The namespace of the servers. It defaults to ``name``.
-            memory: The memory of each server. Redis refuses writes when the data fills half of it.
-            storage: The volume size of each server, at least twice ``memory``.
-            create_namespace: If ``False``, the namespace must exist, and only Redis' own pods get NetworkPolicies.
+            name: The StatefulSet's name.
+            password: At least 16 characters. ``None`` generates one.
+            clients: The namespaces that may connect, besides the apps that use it.
+            high_availability: Runs three servers and three Sentinels on three nodes. The volumes then contain the
+                password.
+            cluster: Defaults to the stack's settings.
+            namespace: Defaults to ``name``.
+            memory: Each server's memory. Redis refuses writes when the data fills half of it.
+            storage: Each server's volume, at least twice ``memory``.
+            create_namespace: If ``False``, only Redis' own pods get NetworkPolicies.
         """
         cluster = cluster or cluster_from_config()
         resource_name = name

@@ -35,16 +35,14 @@ class Store(pulumi.ComponentResource):
 
     @accepts_inputs
     def format(self, template: str) -> "Variable":
-        """Returns a value for the ``uses`` argument of ``CeleryApp``, with this store's connection details filled in.
+        """Returns a value for ``CeleryApp``'s ``uses``. For a resource of your own, its ``value()`` is a secret Output.
 
-        ``PostgreSQL`` has the fields ``{host}``, ``{port}``, ``{user}``, ``{password}`` and ``{database}``. ``Redis``
-        has ``{host}``, ``{port}`` and ``{password}``. With ``high_availability``, ``Redis`` has ``{sentinels}``
-        (``host:port`` pairs, separated by commas), ``{primary_name}`` and ``{password}`` instead. For a resource of
-        your own, the result's ``value()`` is a secret Output.
+        The fields are ``{host}``, ``{port}`` and ``{password}``. ``PostgreSQL`` adds ``{user}`` and ``{database}``. A
+        highly available ``Redis`` has ``{sentinels}`` (separated by commas) and ``{primary_name}`` in place of host and
+        port.
 
         Args:
-            template: A string with fields in braces, such as ``"{host}:{port}"``. If it contains ``://``, the password
-                is percent-encoded.
+            template: A string such as ``"{host}:{port}"``. In a URL, the password is percent-encoded.
         """
         known = [*self.template_fields, "password"]
         if unknown := [name for name in _list_template_fields(template) if name not in known]:

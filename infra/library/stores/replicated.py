@@ -1,6 +1,9 @@
 """Three Redis servers and three Sentinels, with automatic failover. See docs/explanation/failover.md.
 
 The servers' StatefulSet has the same name, selector and claims as a single Redis, so a stack can switch in place.
+
+If two stalled Sentinels start an election at the same moment, they try again 20 seconds later. While a server's pod is
+missing, Sentinels may use their whole CPU limit (https://github.com/redis/redis/issues/9956).
 """
 
 from collections.abc import Iterable, Iterator, Sequence
