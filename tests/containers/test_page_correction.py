@@ -122,7 +122,7 @@ def test_correction_is_remembered_until_it_is_undone(
     expect(page.find("#how-steps li")).to_have_text(right.disposal_steps)
 
     page.find("#item-back").tap()
-    expect(page.find("#corrected-link")).to_have_text("직접 고른 품목: 부탄가스")
+    expect(page.find("#corrected-link")).to_have_text(f"직접 고른 품목: {right.name}")
     expect(page.find("#correction-title")).to_have_text("다른 물건인가요?")
     assert_accessible(page)
     page.find("#undo").tap()
