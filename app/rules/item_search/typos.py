@@ -1,7 +1,6 @@
 """Finds the dangerous items that a query may name with a typo. A scan does not use them, because nobody checks it."""
 
 import re
-from collections.abc import Iterator
 from functools import lru_cache
 from itertools import combinations, zip_longest
 from unicodedata import normalize
@@ -38,15 +37,15 @@ def is_known(word: str) -> bool:
     return word.isdigit() or not _collect_known_words().isdisjoint(forms)
 
 
-def _list_unknown_phrases(text: str) -> Iterator[str]:
-    """Yields each run of words that has an unknown one. A Korean word also ends beside a known one: 락쓰 in 락쓰병."""
+def _list_unknown_phrases(text: str) -> list[str]:
+    """Lists each run of words that has an unknown one. A Korean word also ends beside a known one: 락쓰 in 락쓰병."""
     edges: set[int] = set()
     for word in re.finditer(r"[a-z]+|\d+|[^a-z\d ]+", text):
         start, end = word.span()
         inner = () if word[0].isascii() or is_known(word[0]) else range(start + 1, end)
         edges.update((start, end), (at for at in inner if is_known(text[start:at]) or is_known(text[at:end])))
     phrases = (text[start:end].strip() for start, end in combinations(sorted(edges), 2) if end - start <= LONGEST_NAME)
-    return (phrase for phrase in phrases if len(phrase) > 1 and not all(map(is_known, phrase.split())))
+    return [phrase for phrase in phrases if len(phrase) > 1 and not all(map(is_known, phrase.split()))]
 
 
 @cache
