@@ -62,14 +62,14 @@ def _spell(text: str) -> set[str]:
     return {*map(text_to_keystrokes, (text, "".join(split_units(text)))), normalize("NFD", text.replace(" ", ""))}
 
 
-def _list_halves(spelling: str, *lengths: int) -> list[tuple[int, str]]:
+def _list_halves(spelling: str, *lengths: int) -> list[str]:
     """Returns the index's keys for names of these lengths. One edit leaves either a name's start or its end intact."""
     halves = {length: (length - 1) // 2 for length in lengths}
-    return [(length, part) for length, half in halves.items() for part in (spelling[:half], spelling[-half:])]
+    return [f"{length} {part}" for length, half in halves.items() for part in (spelling[:half], spelling[-half:])]
 
 
 @cache
-def _index_hazards() -> dict[tuple[int, str], list[tuple[str, Item]]]:
+def _index_hazards() -> dict[str, list[tuple[str, Item]]]:
     hazards = (item for item in ITEMS.values() if item.all_warnings and item.prior != "never")
     names = ((normalize_text(name), item) for item in hazards for name in (*item.name, *item.also))
     spelled = ((spelling, item) for name, item in names if len(name) > 1 for spelling in _spell(name))
