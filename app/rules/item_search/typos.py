@@ -1,7 +1,6 @@
 """Finds the dangerous items that a query may name with a typo. A scan does not use them, because nobody checks it."""
 
 import re
-from collections.abc import Iterator
 from functools import lru_cache
 from itertools import combinations, zip_longest
 from unicodedata import normalize
@@ -38,15 +37,15 @@ def is_known(word: str) -> bool:
     return word.isdigit() or not _collect_known_words().isdisjoint(forms)
 
 
-def _list_unknown_phrases(text: str) -> Iterator[str]:
-    """Yields each run of words that has an unknown one. A Korean word also ends beside a known one: 락쓰 in 락쓰병."""
+def _list_unknown_phrases(text: str) -> list[str]:
+    """Lists each run of words that has an unknown one. A Korean word also ends beside a known one: 락쓰 in 락쓰병."""
     edges: set[int] = set()
     for word in re.finditer(r"[a-z]+|\d+|[^a-z\d ]+", text):
         start, end = word.span()
         inner = () if word[0].isascii() or is_known(word[0]) else range(start + 1, end)
         edges.update((start, end), (at for at in inner if is_known(text[start:at]) or is_known(text[at:end])))
     phrases = (text[start:end].strip() for start, end in combinations(sorted(edges), 2) if end - start <= LONGEST_NAME)
-    return (phrase for phrase in phrases if len(phrase) > 1 and not all(map(is_known, phrase.split())))
+    return [phrase for phrase in phrases if len(phrase) > 1 and not all(map(is_known, phrase.split()))]
 
 
 @cache
@@ -63,14 +62,14 @@ def _spell(text: str) -> set[str]:
     return {*map(text_to_keystrokes, (text, "".join(split_units(text)))), normalize("NFD", text.replace(" ", ""))}
 
 
-def _list_halves(spelling: str, *lengths: int) -> list[tuple[int, str]]:
+def _list_halves(spelling: str, *lengths: int) -> list[str]:
     """Returns the index's keys for names of these lengths. One edit leaves either a name's start or its end intact."""
     halves = {length: (length - 1) // 2 for length in lengths}
-    return [(length, part) for length, half in halves.items() for part in (spelling[:half], spelling[-half:])]
+    return [f"{length} {part}" for length, half in halves.items() for part in (spelling[:half], spelling[-half:])]
 
 
 @cache
-def _index_hazards() -> dict[tuple[int, str], list[tuple[str, Item]]]:
+def _index_hazards() -> dict[str, list[tuple[str, Item]]]:
     hazards = (item for item in ITEMS.values() if item.all_warnings and item.prior != "never")
     names = ((normalize_text(name), item) for item in hazards for name in (*item.name, *item.also))
     spelled = ((spelling, item) for name, item in names if len(name) > 1 for spelling in _spell(name))
