@@ -327,7 +327,7 @@ take_over() {
     if is_damaged; then
         refuse "This server cannot load its files. Choose another server, or see this one's log."
     elif [ -e $INCOMPLETE ]; then
-        refuse "This server has not copied the primary's data yet. Choose another, or delete $INCOMPLETE to start empty."
+        refuse "This server lacks the primary's data. Choose another, or delete $INCOMPLETE to start empty."
     elif [ -e $WAITING ]; then
         record_as_primary
     else
