@@ -4,10 +4,10 @@ The functions return pydantic models, which can be serialized as they are. Ids a
 languages.
 """
 
-from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from datetime import date
 from functools import lru_cache
+from operator import itemgetter
 
 from pydantic import BaseModel, Field
 
@@ -18,6 +18,7 @@ from app.rules.conditions import SPECIAL_RULES
 from app.rules.identification import Identification, identify, list_reported_dangers
 from app.rules.item_search import Match, find_matching_items, read_name
 from app.rules.item_search.effects import EFFECTS, Assessment, add_case, assess
+from app.rules.item_search.names import group_by_key
 from app.rules.item_search.phrases import choose_name
 
 _LIKELY = 0.1
@@ -188,10 +189,11 @@ def _describe_thing(
     alternatives += [] if item else odds
     cases = _list_alternative_cases(alternatives, method, language)
     cases += _describe_cases(own_cases, language)
-    certain = [(candidate, 1.0) for candidate in (item, *thing.dangers) if candidate]
-    warnings = _select_warnings(method, certain + odds, thing.tags)
+    certain = [id for candidate in (item, *thing.dangers) if candidate for id in candidate.all_warnings]
+    warnings = [*(method.warnings if method else ()), *certain, *list_reported_dangers(thing.tags)]
+    suspected = _describe_suspected_dangers(odds, language)
     warnings += thing.notices.warnings if thing.notices.has_other_steps or thing.notices.item is item else ()
-    steps = _list_safe_steps(method, thing, warnings, language) if method else []
+    steps = _list_safe_steps(method, thing, [*warnings, *suspected], language) if method else []
     if thing.safer_method:
         # The item's cases are replaced too, because they assume its steps.
         method = thing.safer_method
@@ -199,6 +201,7 @@ def _describe_thing(
         warnings += method.warnings
     safety_steps = _list_notices([thing.notices.alarm] if thing.is_emergency else [], language)
     notices = _list_notices([None if thing.is_emergency else thing.notices.alarm, thing.notices.caution], language)
+    conditional = [text for id, text in suspected.items() if id not in warnings]
     return Advice(
         item=item.id if item else None,
         name=choose_name(item, read_name(name).description, language) if item else None,
@@ -208,7 +211,7 @@ def _describe_thing(
         safety_steps=safety_steps,
         disposal_steps=safety_steps + steps,
         cases=cases,
-        warnings=notices + [WARNINGS[id].text.to(language) for id in dict.fromkeys(warnings)],
+        warnings=notices + [WARNINGS[id].text.to(language) for id in dict.fromkeys(warnings)] + conditional,
         notice=_NOTICE.to(language),
     )
 
@@ -282,25 +285,21 @@ def _list_alternative_cases(
     odds: Sequence[tuple[Item, float]], chosen: Method | None, language: Language
 ) -> list[ConditionalAdvice]:
     """Returns a case for each likely guess whose steps differ from the chosen ones."""
-    by_steps = defaultdict(list)
-    for item, probability in odds:
-        if probability >= _LIKELY:
-            by_steps[" ".join(list_disposal_steps(METHODS[item.method], language))].append(item.name.to(language))
+    likely = [(METHODS[item.method], item.name.to(language)) for item, probability in odds if probability >= _LIKELY]
+    by_steps = group_by_key((" ".join(list_disposal_steps(method, language)), name) for method, name in likely)
     if chosen:
         by_steps.pop(" ".join(list_disposal_steps(chosen, language)), None)
     when, separator = _IF_IT_IS.to(language), _OR.to(language)
     return [ConditionalAdvice(when=when.format(separator.join(names)), then=then) for then, names in by_steps.items()]
 
 
-def _select_warnings(method: Method | None, odds: Sequence[tuple[Item, float]], tags: frozenset[str]) -> list[str]:
-    """Returns the ids of the warnings that apply. Guesses with the same danger count together."""
-    totals = _sum_by_key((warning, probability) for item, probability in odds for warning in item.all_warnings)
-    likely = [warning for warning, total in totals.items() if total >= _LIKELY]
-    return [*(method.warnings if method else ()), *likely, *list_reported_dangers(tags)]
+def _describe_suspected_dangers(odds: Sequence[tuple[Item, float]], language: Language) -> dict[str, str]:
+    """Returns the guesses' warnings by id. Guesses with the same danger count together, and the likeliest is named."""
+    totals = _sum_by_key((id, probability) for item, probability in odds for id in item.all_warnings)
+    names = {id: item.name.to(language) for item, _ in sorted(odds, key=itemgetter(1)) for id in item.all_warnings}
+    likely = (id for id, total in totals.items() if total >= _LIKELY)
+    return {id: f"{_IF_IT_IS.to(language).format(names[id])}: {WARNINGS[id].text.to(language)}" for id in likely}
 
 
 def _sum_by_key(shares: Iterable[tuple[str, float]]) -> dict[str, float]:
-    totals: dict[str, float] = defaultdict(float)
-    for key, share in shares:
-        totals[key] += share
-    return totals
+    return {key: sum(group) for key, group in group_by_key(shares).items()}

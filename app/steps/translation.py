@@ -10,7 +10,7 @@ from typing import Any
 from app.domain.builtin_reply import write_builtin_reply
 from app.domain.languages import Language, get_stored_language
 from app.rules.advice import Advice, summarize_item
-from app.rules.catalogue import ITEMS, RULES
+from app.rules.catalogue import ITEMS, RULES, WARNINGS
 from app.steps.result import (
     advice_for_vision_output,
     answer_in_emergency,
@@ -61,7 +61,8 @@ def _compose_texts(seen: Mapping[str, Any], language: Language) -> dict[str, lis
         "safety_steps": advice.safety_steps,
         "disposal_steps": advice.disposal_steps,
         "cases": [text for case in advice.cases for text in (case.when, case.then)],
-        "warnings": advice.warnings,
+        # A stored result may have the warning of a guess without its condition.
+        "warnings": [*advice.warnings, *(warning.text.to(language) for warning in WARNINGS.values())],
         "insufficiencies": insufficiencies,
         "notice": [advice.notice],
     }

@@ -37,8 +37,9 @@ export function capitalized(name) {
  * Returns a link to the advice for an item. `query` is the text that a search has found it for, and `exact` is false if
  * the item is only a guess for that text. If the address has a scan, following the link corrects that scan.
  */
-export function itemLink({ item, name, category, query, exact = true }) {
-  const view = { item, q: query, guess: exact ? null : query };
+export function itemLink({ item, name, category, case: matched, query, exact = true }) {
+  // During an update, a server that ignores `q` still gives the steps for a dangerous case.
+  const view = { item, q: query, case: matched?.index, guess: exact ? null : query };
   const scan = parameters().get("scan");
   const link = element("a", "", { href: addressOf(view) });
   // Only a click is a choice. Back also opens the items that the user has rejected.

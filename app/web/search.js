@@ -89,7 +89,7 @@ async function loadMatches(query) {
 /** Returns the best match's advice for an emergency, or else null. If the request fails, the match still leads there. */
 async function loadEmergency(match, query) {
   if (!match?.emergency) return null;
-  const advice = await readItem(match.item, { q: query }).catch(() => null);
+  const advice = await readItem(match.item, { q: query, ...(match.case && { case: match.case.index }) }).catch(() => null);
   return advice && { ...advice, language };
 }
 

@@ -10,7 +10,7 @@ from app.builtin_model.recognition import Recognition
 from app.domain.languages import LANGUAGES, Language
 from app.rules import UNKNOWN
 from app.rules.advice import Guess
-from app.rules.catalogue import ITEMS, RULES
+from app.rules.catalogue import ITEMS, RULES, WARNINGS
 from app.state.record import Reason, Record, Status, Step, WaitCause, encode_error_field, encode_waiting_notice
 from tests.common.app.fakes import Api
 from tests.common.builtin_scans import run_builtin_scan
@@ -53,6 +53,12 @@ def test_translation_works_after_the_vision_output_has_expired(api: Api) -> None
     seen = Recognition(ITEMS["glass-jar"].rule, None, GUESSES[:2])
     status = read_status(api, "en", result=run_builtin_scan(seen, "ko").result)
     assert status["result"] == run_builtin_scan(seen, "en").result | {"untranslated": []}
+
+
+def test_translation_finds_the_warning_of_a_guess_without_its_condition(api: Api) -> None:
+    gas = WARNINGS["gas"].text
+    stored = run_builtin_scan(Recognition(None, None, GUESSES[:2]), "ko").result | {"warnings": [gas.ko]}
+    assert read_status(api, "en", result=stored)["result"]["warnings"] == [gas.en]
 
 
 def test_translation_keeps_and_lists_texts_that_the_rules_do_not_have(api: Api) -> None:

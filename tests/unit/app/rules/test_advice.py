@@ -114,12 +114,18 @@ def test_generic_clothes_advice_omits_shoe_steps():
 @pytest.mark.parametrize(("rule", "name"), [(None, None), (METAL, None), (METAL, "음료캔")])
 def test_dangerous_item_gets_warning_even_as_guess(item, danger, rule, name):
     assert advice_for_item(item).warnings == [warning(danger)]
-    assert advice_for_scan(rule, name, guesses=[Guess(item=item, probability=0.15)]).warnings == [warning(danger)]
+    likely = advice_for_scan(rule, name, guesses=[Guess(item=item, probability=0.15)])
+    assert likely.warnings == [f"{ITEMS[item].name.ko}인 경우: {warning(danger)}"]
     assert advice_for_scan(rule, name, guesses=[Guess(item=item, probability=0.01)]).warnings == []
 
 
 def test_hazard_probabilities_are_summed_across_guesses():
-    advice = advice_for_scan(None, None, guesses=guesses(lighter=0.06, aerosol_can=0.06))
+    advice = advice_for_scan(None, None, guesses=guesses(lighter=0.06, aerosol_can=0.07))
+    assert advice.warnings == [f"{ITEMS['aerosol-can'].name.ko}인 경우: {warning('gas')}"]
+
+
+def test_warning_of_the_item_itself_has_no_condition():
+    advice = advice_for_scan(METAL, "부탄가스", guesses=guesses(butane_canister=0.6, aerosol_can=0.3))
     assert advice.warnings == [warning("gas")]
 
 
