@@ -263,7 +263,7 @@ class RedisResults:
         if is_plain(self.storage) and is_plain(self.memory) and amount(self.storage) < 2 * amount(self.memory):
             raise SettingsError(
                 f"RedisResults' storage ({self.storage}) must be at least twice its memory ({self.memory}), "
-                f"or Redis cannot rewrite its files. Raise it to {math.ceil(2 * amount(self.memory) / 2**20)}Mi."
+                f"or Redis cannot rewrite its files, so raise it to {math.ceil(2 * amount(self.memory) / 2**20)}Mi."
             )
 
 
