@@ -155,7 +155,7 @@ def test_project_promotes_the_digest_of_dev_to_prod(user: NewUser, github: GitHu
     team.run("cp Pulumi.dev.yaml Pulumi.prod.yaml && cp policies/dev.json policies/prod.json")
     flags = f"--registry {REGISTRY}/own {user.image_flags('postgres', 'prometheus', 'gateway')}"
     for stack in ("dev", "prod"):
-        team.run(f"eco2 setup --stack {stack} --yes {flags}")
+        team.run(f"eco2 setup --stack {stack} --yes --encrypted-storage yes {flags}")
     list(team.merge("eco2-deploy.yml"))
     [first] = team.read_images("shop-prod")
 

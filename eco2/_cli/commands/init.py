@@ -19,7 +19,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument(
         "folder", nargs="?", type=Path, default=Path(), help="the project's folder (default: the current folder)"
     )
-    help_text = "the template: Eco² itself (the default), a Celery app, a Django project, or a service with two queues"
+    help_text = "the template: Eco² itself (the default), a Celery app, a Django project, or a service without Celery"
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--example", choices=EXAMPLES, default="stack", help=help_text)
     help_text = "deploy the Celery app in this folder; pass the value of `celery --app`, such as shop.tasks:app"

@@ -87,7 +87,7 @@ def test_manifests_and_images_follow_the_program(folder: Path, variant: str) -> 
 
 def test_setup_runs_the_program_with_its_options(user: User, folder: Path) -> None:
     write_program(folder, VARIANTS["monitoring only in production"])
-    assert user.setup(f"{SETUP} --set production=true --force") == 0
+    assert user.setup(f"{SETUP} --set production=true --encrypted-storage no --force") == 0
     assert {f"{PROMETHEUS}Sha256", "prometheusImage", "prometheusConfigReloaderImage"} <= user.config().keys()
 
 

@@ -9,6 +9,9 @@ from tests.common.cli.check_results import Stacks, problem_states, remaining_pro
 
 pytestmark = pytest.mark.usefixtures("pulumi")
 
+UNKNOWN = dict.fromkeys(("encryption", "network policies"), Severity.WARNING)
+"""On kind, setup cannot confirm these for a production stack."""
+
 
 def edit_program(stack: Stack, old: str, new: str) -> Stack:
     file = stack.folder / "stacks" / "__main__.py"
@@ -22,16 +25,16 @@ def edit_program(stack: Stack, old: str, new: str) -> Stack:
 )
 def test_prod_needs_three_nodes(stack: Stacks, example: str, subjects: set[str]) -> None:
     prod = stack("prod", example=example)
-    assert problem_states(prod, clusters.kind(workers=3)) == {}
+    assert problem_states(prod, clusters.kind(workers=3)) == UNKNOWN
     small = clusters.kind(workers=2)
-    assert problem_states(prod, small) == dict.fromkeys(subjects, Severity.FAILED)
-    for finding in remaining_problems(prod, small).values():
-        assert "copy policies/dev.json to policies/prod.json" in finding.text
+    assert problem_states(prod, small) == UNKNOWN | dict.fromkeys(subjects, Severity.FAILED)
+    for subject in subjects:
+        assert "copy policies/dev.json to policies/prod.json" in remaining_problems(prod, small)[subject].text
 
 
 def test_replicas_come_from_the_program(stack: Stacks) -> None:
     prod = edit_program(stack("prod", example="django"), "replicas = 3 if", "replicas = 1 if")
-    assert problem_states(prod, clusters.kind()) == {}
+    assert problem_states(prod, clusters.kind()) == UNKNOWN
     dev = edit_program(stack(example="django"), "instances=replicas", "instances=3")
     assert "lower the replicas in the program" in remaining_problems(dev, clusters.kind())["nodes"].text
 
@@ -44,7 +47,7 @@ def test_brokers_on_dedicated_nodes_need_three_of_those(stack: Stacks) -> None:
 def test_existing_broker_needs_no_nodes(stack: Stacks) -> None:
     own = 'RabbitMQ("mq", namespace=f"mq{suffix}", cluster=cluster, replicas=replicas)'
     prod = edit_program(stack("prod", example="queues"), own, 'RabbitMQ.existing("mq", namespace="mq")')
-    assert problem_states(prod, clusters.kind().with_rabbitmq()) == {}
+    assert problem_states(prod, clusters.kind().with_rabbitmq()) == UNKNOWN
 
 
 def test_prod_warns_about_nodes_with_too_little_memory(stack: Stacks) -> None:
