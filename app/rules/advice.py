@@ -14,9 +14,9 @@ from pydantic import BaseModel, Field
 from app.domain.languages import DEFAULT_LANGUAGE, Language, Text
 from app.rules import rule_name
 from app.rules.catalogue import CASES, ITEMS, METHODS, RULES, SOURCES, WARNINGS, Item, Method
-from app.rules.conditions import SPECIAL_RULES
 from app.rules.identification import Identification, identify, list_reported_dangers
 from app.rules.item_search import Match, find_matching_items, read_name
+from app.rules.item_search.compounds import SPECIAL_RULES
 from app.rules.item_search.effects import EFFECTS, Assessment, add_case, assess
 from app.rules.item_search.names import group_by_key
 from app.rules.item_search.phrases import choose_name
@@ -183,7 +183,7 @@ def _describe_thing(
 ) -> Advice:
     item = thing.item
     odds = [(ITEMS[guess.item], guess.probability) for guess in guesses if guess.item in ITEMS]
-    method = METHODS[item.method] if item else _find_likeliest_method(rule, odds)
+    method = METHODS[item.method] if item else _find_likeliest_method(rule, odds) if rule else None
     own_cases = item.all_cases if item else method.cases if method else ()
     alternatives = [(danger, 1.0) for danger in dict.fromkeys((*thing.excluded, *thing.damaged))]
     alternatives += [] if item else odds
@@ -230,14 +230,6 @@ def _list_choosable_cases(item: Item) -> list[str]:
     return list(dict.fromkeys((*item.all_cases, *EFFECTS.notices)))
 
 
-def _describe_matched_case(advice: Assessment, case: str, language: Language) -> MatchedCase:
-    return MatchedCase(
-        **dict(_describe_cases([case], language)[0]),
-        index=_list_choosable_cases(advice.item).index(case),
-        replaces_steps=advice.has_other_steps or advice.is_emergency,
-    )
-
-
 def _list_notices(cases: Iterable[str | None], language: Language) -> list[str]:
     """Returns each case as a text that starts with its condition."""
     described = _describe_cases(filter(None, cases), language)
@@ -252,7 +244,11 @@ def _describe_item(assessed: Assessment, name: str, language: Language) -> ItemA
     # The field has room for the most urgent case. The others are among the steps, the warnings or the cases.
     keeps_case = assessed.has_other_steps and not assessed.is_emergency
     case = assessed.case if keeps_case else assessed.alarm or assessed.caution or assessed.case
-    return ItemAdvice(**dict(advice), case=_describe_matched_case(assessed, case, language) if case else None)
+    if case is None:
+        return ItemAdvice(**dict(advice), case=None)
+    index, replaces = _list_choosable_cases(assessed.item).index(case), bool(safer_method) or assessed.is_emergency
+    matched = MatchedCase(**dict(_describe_cases([case], language)[0]), index=index, replaces_steps=replaces)
+    return ItemAdvice(**dict(advice), case=matched)
 
 
 @lru_cache(maxsize=8192)
@@ -274,11 +270,9 @@ def _list_safe_steps(method: Method, thing: Identification, warnings: Sequence[s
     return [_LEAVE_INTACT.to(language), *safe] if needs_precaution else safe
 
 
-def _find_likeliest_method(rule: str | None, odds: Sequence[tuple[Item, float]]) -> Method | None:
-    if rule is None:
-        return None
-    totals = _sum_by_key((item.method, probability) for item, probability in odds if item.rule == rule)
-    return METHODS[next((method for method, total in totals.items() if total > 0.5), RULES[rule].default_method)]
+def _find_likeliest_method(rule: str, odds: Sequence[tuple[Item, float]]) -> Method:
+    shares = group_by_key((item.method, probability) for item, probability in odds if item.rule == rule)
+    return METHODS[next((method for method in shares if sum(shares[method]) > 0.5), RULES[rule].default_method)]
 
 
 def _list_alternative_cases(
@@ -295,11 +289,7 @@ def _list_alternative_cases(
 
 def _describe_suspected_dangers(odds: Sequence[tuple[Item, float]], language: Language) -> dict[str, str]:
     """Returns the guesses' warnings by id. Guesses with the same danger count together, and the likeliest is named."""
-    totals = _sum_by_key((id, probability) for item, probability in odds for id in item.all_warnings)
+    shares = group_by_key((id, probability) for item, probability in odds for id in item.all_warnings)
     names = {id: item.name.to(language) for item, _ in sorted(odds, key=itemgetter(1)) for id in item.all_warnings}
-    likely = (id for id, total in totals.items() if total >= _LIKELY)
+    likely = (id for id in shares if sum(shares[id]) >= _LIKELY)
     return {id: f"{_IF_IT_IS.to(language).format(names[id])}: {WARNINGS[id].text.to(language)}" for id in likely}
-
-
-def _sum_by_key(shares: Iterable[tuple[str, float]]) -> dict[str, float]:
-    return {key: sum(group) for key, group in group_by_key(shares).items()}

@@ -1,15 +1,13 @@
-"""Loads and validates conditions.toml, and groups the rules by what they collect."""
+"""Loads and validates conditions.toml, and lists the rules that collect a material."""
 
 from pydantic import BaseModel
 
 from app.domain.languages import Text
 from app.rules import RECYCLABLE, RULE_NAMES, read_toml
-from app.rules.item_search.compounds import APPLIANCES, BATTERIES, HAZARDOUS
+from app.rules.item_search.compounds import SPECIAL_RULES
 from app.rules.item_search.effects import Tag
 from app.rules.item_search.vocabulary import CaseId, ItemId, Plain, Thing
 
-SPECIAL_RULES = frozenset({HAZARDOUS, BATTERIES, "재활용폐기물_조명제품", APPLIANCES})
-"""The special collections, which are safer than all other bins because they expect dangerous things."""
 MATERIAL_RULES = frozenset(rule for rule in RULE_NAMES if rule.startswith(RECYCLABLE)) - SPECIAL_RULES
 """The rules that collect one clean material."""
 
@@ -31,9 +29,6 @@ class Insufficiency(BaseModel, extra="forbid"):
     under_every_rule: bool = False
     text: Text
     method: Thing | None = None
-
-    def applies_under(self, rule: str) -> bool:
-        return self.under_every_rule or rule in MATERIAL_RULES or rule in self.also_under
 
 
 class Conditions(BaseModel, extra="forbid", title="app/rules/conditions.toml"):

@@ -10,13 +10,12 @@ from typing import NamedTuple
 from app.domain.languages import Language, Text
 from app.rules import NO_WASTE_TAG, RECYCLABLE, UNSURE_TAG
 from app.rules.catalogue import ITEMS, METHODS, RULES, WARNINGS, Item, Method
-from app.rules.conditions import CONDITIONS, MATERIAL_RULES, SPECIAL_RULES, Insufficiency
-from app.rules.item_search import Reading, read_name, words
-from app.rules.item_search.compounds import APPLIANCES, BATTERIES, BLADE_METHOD, GENERAL, HAZARDOUS, list_material_rules
+from app.rules.conditions import CONDITIONS, MATERIAL_RULES, Insufficiency
+from app.rules.item_search import Reading, compounds, read_name, words
+from app.rules.item_search.compounds import APPLIANCES, BATTERIES, HAZARDOUS, SPECIAL_RULES, list_material_rules
 from app.rules.item_search.effects import EFFECTS, Assessment, assess, change_item, find_tagged_conditions, rank_method
 from app.rules.item_search.names import find_exact_matches
 from app.rules.item_search.phrases import Meaning
-from app.runtime.caching import cache
 
 _CLEAR_PET = "재활용폐기물_무색페트병"
 _NOT_CLEAR_PET_TAGS = frozenset({"색깔_있음", "기름때_있음"})
@@ -116,13 +115,13 @@ def list_reported_dangers(tags: frozenset[str]) -> list[str]:
 
 
 def _list_reported_insufficiencies(rule: str, tags: frozenset[str]) -> list[Insufficiency]:
-    return [entry for entry in CONDITIONS.insufficiencies if entry.applies_under(rule) and entry.tags & tags]
+    reported = (entry for entry in CONDITIONS.insufficiencies if entry.tags & tags)
+    return [entry for entry in reported if entry.under_every_rule or rule in MATERIAL_RULES | entry.also_under]
 
 
-@cache
 def _describe_unknown_thing(rule: str | None) -> Item:
     """Returns an item that has only what all things of the rule have."""
-    entry = RULES[rule or GENERAL]
+    entry = RULES[rule or compounds.GENERAL]
     return Item(id=entry.id, method=entry.default_method, name=entry.name)
 
 
@@ -224,5 +223,5 @@ def _collect_tags(reading: Reading, tags: Sequence[str]) -> frozenset[str]:
 
 def _is_excluded(item: Item, rule: str | None) -> bool:
     """Hazardous waste is safe for anything, and appliances are collected with their batteries and blades."""
-    is_part = rule == APPLIANCES and (item.rule == BATTERIES or item.method == BLADE_METHOD)
+    is_part = rule == APPLIANCES and (item.rule == BATTERIES or item.method == compounds.BLADE_METHOD)
     return rule not in (item.rule, HAZARDOUS) and not is_part

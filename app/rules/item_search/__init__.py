@@ -7,6 +7,7 @@ from app.rules.catalogue import ITEMS
 from app.rules.item_search.candidates import Candidates, find_candidates
 from app.rules.item_search.description import describe
 from app.rules.item_search.effects import EFFECTS, Assessment, assess, change_item
+from app.rules.item_search.names import group_by_key
 from app.rules.item_search.phrases import Meaning, find_meaning
 from app.rules.item_search.typos import find_mistyped_hazards
 
@@ -57,7 +58,4 @@ def find_matching_items(reading: Reading) -> list[Match]:
         matches = [Match(advice, exact=False) for advice in (*first, *others, *(match.advice for match in matches))]
     if not any(items.values()):
         matches[1:1] = [Match(assess(it, conditions), exact=False) for it in find_mistyped_hazards(reading.description)]
-    distinct: dict[str, Match] = {}
-    for match in matches:
-        distinct.setdefault(match.advice.item.id, match)
-    return list(distinct.values())
+    return [first for first, *_ in group_by_key((match.advice.item.id, match) for match in matches).values()]

@@ -20,9 +20,9 @@ _HAZARDS = {
     for replaced in group
 }
 _DISTINCT = {split_units(word) for word in VOCABULARY.distinct_words}
-_DOSE_FORMS = {split_units(word) for word in VOCABULARY.doses.forms}
-_MEDICINAL = {split_units(word) for word in VOCABULARY.doses.medicinal}
-_USES = {split_units(word): ITEMS[item] for item, words in VOCABULARY.doses.uses.items() for word in words}
+_DOSE_FORMS = {split_units(word) for word in VOCABULARY.dose_forms}
+_MEDICINAL = {split_units(word) for word in VOCABULARY.medicinal_chemicals}
+_USES = {split_units(word): ITEMS[item] for item, words in VOCABULARY.chemical_uses.items() for word in words}
 _MODIFIERS = {*MATERIALS, *(word for word, _ in _HAZARDS), *_DOSE_FORMS, *_MEDICINAL, *_USES}
 _CONTAINERS = {split_units(word) for word in VOCABULARY.containers}
 _PACKAGING = frozenset(f"재활용폐기물_{kind}" for kind in ("플라스틱류", "무색페트병", "유리병", "발포합성수지"))
@@ -35,6 +35,8 @@ GENERAL = "일반종량제폐기물"
 HAZARDOUS = "생활계유해폐기물"
 BATTERIES = "재활용폐기물_전지"
 APPLIANCES = "재활용폐기물_전기전자제품"
+SPECIAL_RULES = frozenset({HAZARDOUS, BATTERIES, "재활용폐기물_조명제품", APPLIANCES})
+"""The special collections, which are safer than all other bins because they expect dangerous things."""
 FOOD = "음식물류폐기물"
 BLADE_METHOD = "blade"
 APPLIANCES_AND_FURNITURE = frozenset({APPLIANCES, "대형폐기물"})

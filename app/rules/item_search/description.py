@@ -5,8 +5,10 @@ import unicodedata
 from functools import lru_cache
 from typing import NamedTuple
 
+from app.rules.catalogue import ITEMS, Item
 from app.rules.item_search import compounds, names
-from app.rules.item_search.text import normalize_text
+from app.rules.item_search.effects import change_item
+from app.rules.item_search.text import normalize_text, split_units
 from app.rules.item_search.vocabulary import VOCABULARY, Regex
 from app.rules.item_search.words import CONDITIONS, find_enclosing_names, find_words
 
@@ -14,6 +16,7 @@ _CHARACTERS = 100
 _LONGEST_DESCRIPTION = 5
 """The maximum number of words that can follow a name."""
 _AMOUNTS = (VOCABULARY.counts, VOCABULARY.measures)
+_UNKNOWN = ITEMS["unrecyclable-object"]
 _APPROXIMATELY = re.compile(r"([(\[])약 ?(\d)")
 _QUALIFIER = re.compile(r"[(\[](.*?)(?:[)\]]|$)| [-|] (.*)")
 _PREPOSITION = re.compile(r"^(.+?) (?:made of|of|for|from|with|without|in|when|while|after) (.+)$")
@@ -35,10 +38,10 @@ def describe(written: str) -> Description:
     written = _APPROXIMATELY.sub(r"\1\2", unicodedata.normalize("NFKC", written)[:_CHARACTERS])
     text = normalize_text(written)
     # An item's own name reports nothing, because its advice already allows for what the name says. Nor does a
-    # first syllable, because it is usually still being typed. A counter may complete a name: "water 2 bottles".
-    for plain in (_remove(text, VOCABULARY.failing_light, *_AMOUNTS), _remove(text, VOCABULARY.measures)):
-        if len(text) == 1 or names.find_exact_matches(plain):
-            return Description(written, text, plain, frozenset())
+    # first syllable, because it is usually still being typed.
+    plain = _remove(text, VOCABULARY.failing_light, *_AMOUNTS)
+    if len(text) == 1 or names.find_exact_matches(plain):
+        return Description(written, text, plain, frozenset())
     qualifiers, qualifier_words = _split(" ".join(map("".join, _QUALIFIER.findall(written))))
     name, words = _split(_QUALIFIER.sub(" ", written))
     features = [word for word, condition in words if CONDITIONS[condition].role == "feature"]
@@ -50,16 +53,45 @@ def describe(written: str) -> Description:
 def _remove(text: str, *patterns: Regex) -> str:
     for pattern in patterns:
         if not names.find_exact_matches(text):
-            text = " ".join(pattern.sub(lambda found: found[0] if _is_part_of_name(found) else " ", text).split())
+            text = " ".join(pattern.sub(lambda found: _keep(found).rjust(len(found[0])), text).split())
     return text
 
 
-def _is_part_of_name(found: re.Match[str]) -> bool:
-    """A numeral without a space before it has to follow a name: 수박한통 has an amount, but 투명한 통 has none."""
-    text, start, numeral = found.string, found.start(), found.groupdict().get("numeral", "")
-    if numeral.isalpha() and text[start - 1 : start].isalpha() and not compounds.find_head(text[:start])[1]:
-        return True
-    return any(any(find_enclosing_names(text, start, start + len(part))) for part in (numeral, found[0]) if part)
+def _keep(found: re.Match[str]) -> str:
+    """Returns the end of an amount or of a failing light that still says something about the thing."""
+    text, start, groups = found.string, found.start(), found.groupdict("")
+    numeral = groups.get("numeral", "")
+    is_name = any(any(find_enclosing_names(text, start, start + len(part))) for part in (numeral, found[0]) if part)
+    sources = [ids for group, ids in VOCABULARY.light_sources.items() if groups.get(group)]
+    if is_name or any(_find_subject(found).id not in ids for ids in sources):
+        return found[0]
+    # A numeral without a space before it has to follow a name: 수박한통 has an amount, but 투명한 통 has none.
+    is_ending = numeral.isalpha() and text[start - 1 : start].isalpha() and not compounds.find_head(text[:start])[1]
+    return (groups.get("counter") and _keep_counter(found)) or (found[0] if is_ending else "")
+
+
+def _find_subject(found: re.Match[str]) -> Item:
+    """Returns the item that is named last before a phrase, or else first after it."""
+    before, after = map(compounds.split_known, (found.string[: found.start()], found.string[found.end() :]))
+    return next(iter(compounds.look_up_items(*before[-1:], *after[:1])), _UNKNOWN)
+
+
+def _keep_counter(count: re.Match[str]) -> str:
+    """A counter is the thing if it is broken or empty, or completes a name, unless that would hide a danger."""
+    text, counter = count.string, count.string[count.start("counter") : count.end()]
+    conditions = frozenset(word.condition for word in find_words(text))
+    contents = change_item(_find_subject(count), conditions)
+    if any(change_item(item, conditions).all_warnings for item in compounds.find_head(count["counter"])[1][:1]):
+        # The numeral stays too, because a broken bottle of cola is glass, although 콜라병 (cola bottle) is plastic.
+        return "" if contents.rule in compounds.APPLIANCES_AND_FURNITURE else count[0]
+    state = VOCABULARY.food_state.search(text)
+    if state and (contents.rule == compounds.FOOD or (state["eaten"] and contents is _UNKNOWN)):
+        return counter if state["eaten"] else ""
+    product = text[count.end() :] if counter.endswith(" of") else text[: count.start()]
+    start, named = compounds.find_head(f"{product} {count['counter']}")
+    if start >= len(split_units(product)) or contents.rule in compounds.SPECIAL_RULES:
+        return ""
+    return counter if change_item(named[0], conditions).all_warnings or not contents.all_warnings else ""
 
 
 def _split(written: str) -> tuple[str, list[tuple[str, str]]]:
@@ -67,7 +99,7 @@ def _split(written: str) -> tuple[str, list[tuple[str, str]]]:
     text = _remove(normalize_text(written), VOCABULARY.failing_light)
     words = find_words(text)
     spans = [(word.start, word.ending) for word in words if CONDITIONS[word.condition].role == "state"]
-    spans += [found.span() for pattern in _AMOUNTS for found in pattern.finditer(text) if not _is_part_of_name(found)]
+    spans += [(it.start(), it.end() - len(_keep(it))) for pattern in _AMOUNTS for it in pattern.finditer(text)]
     removed = {index for span in spans for index in range(*span)}
     # A leading space would make the name's first word look like a question that follows a name.
     name = "".join(" " if index in removed else character for index, character in enumerate(text)).lstrip()

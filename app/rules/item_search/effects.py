@@ -147,12 +147,10 @@ def _add_items(result: Assessment, rows: list[_Row], conditions: frozenset[str],
 
 
 def _select(rows: list[_Row], result: Assessment, conditions: frozenset[str]) -> Iterator[_Row]:
-    """Yields the rows that apply."""
-    for row in rows:
-        if not row.when or row.when & conditions:
-            labels = _list_labels(result, conditions)
-            if row.things & labels and not row.unless & labels:
-                yield row
+    """Returns the rows that apply."""
+    labels = _list_labels(result, conditions)
+    reported = (row for row in rows if not row.when or row.when & conditions)
+    return (row for row in reported if row.things & labels and not row.unless & labels)
 
 
 @lru_cache(maxsize=4096)

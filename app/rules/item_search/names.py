@@ -6,13 +6,7 @@ from difflib import get_close_matches
 from typing import NamedTuple, TypeVar
 
 from app.rules.catalogue import ITEMS, Item
-from app.rules.item_search.text import (
-    Units,
-    extract_initial_consonants,
-    normalize_text,
-    split_units,
-    text_to_keystrokes,
-)
+from app.rules.item_search.text import Units, normalize_text, split_units, text_to_keystrokes
 from app.runtime.caching import cache
 
 _T = TypeVar("_T")
@@ -43,8 +37,8 @@ def find_exact_matches(text: str) -> list[Item]:
 
 def find_literally(text: str) -> Item | None:
     """Returns an item with this name or its regular plural. This is much faster than finding exact matches."""
-    key = text.replace(" ", "")
-    return _get_index().by_spelling.get(key) or _get_index().by_spelling.get(key.removesuffix("s"))
+    key, items = text.replace(" ", ""), _get_index().by_spelling
+    return items.get(key) or items.get(key[:-2] if key.endswith("sses") else key.removesuffix("s"))
 
 
 def find_by_suffix(text: str) -> list[Item]:
@@ -54,7 +48,7 @@ def find_by_suffix(text: str) -> list[Item]:
 
 
 def find_by_prefix(text: str) -> list[Item]:
-    """Completes a name that is still being typed, or that is given by its initial consonants."""
+    """Completes a name that is still being typed, or that is given by its initial consonants: ㄱㅈㅈ for 건전지."""
     typed = text_to_keystrokes(text)
     index = _get_index().initials if all("ㄱ" <= key <= "ㅎ" for key in typed) else _get_index().keystrokes
     return [item for keys, item in index.get(typed[: 3 if len(typed) >= 3 else 1], ()) if keys.startswith(typed)]
@@ -87,7 +81,8 @@ class _Index:
         self.by_last_unit = group_by_key((name.units[-1], name) for name in guessable)
         self.keystrokes = _index_completions((text_to_keystrokes(name.text), name.item) for name in guessable)
         korean = (name for name in guessable if not name.text.isascii())
-        self.initials = _index_completions((extract_initial_consonants(name.text), name.item) for name in korean)
+        initials = (("".join(text_to_keystrokes(syllable)[:1] for syllable in it.text), it.item) for it in korean)
+        self.initials = _index_completions(initials)
 
 
 _get_index = cache(_Index)

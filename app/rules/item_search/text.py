@@ -52,11 +52,6 @@ def text_to_keystrokes(text: str) -> str:
     return unicodedata.normalize("NFD", text).translate(_KEYS_OF_JAMO).replace(" ", "")
 
 
-def extract_initial_consonants(text: str) -> str:
-    """Returns the first consonant of each Korean syllable: ㄱㅈㅈ for 건전지."""
-    return text_to_keystrokes("".join(unicodedata.normalize("NFD", character)[0] for character in text))
-
-
 def _respell(match: re.Match[str]) -> str:
     """Keeps syllables that only meet by chance: 성인용기저귀 has a 기저귀 (diaper), and no 용기 (container)."""
     text, (start, end) = match.string, match.span()

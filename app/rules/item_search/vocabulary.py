@@ -44,12 +44,6 @@ class HazardModifier(BaseModel, extra="forbid"):
     instead: dict[ItemId, list[Thing]]
 
 
-class Doses(BaseModel, extra="forbid"):
-    forms: list[Plain]
-    medicinal: list[Plain]
-    uses: dict[ItemId, list[Plain]]
-
-
 class Vocabulary(BaseModel, extra="forbid", title="app/rules/item_search/vocabulary.toml"):
     noise: list[Regex]
     affixes: Regex
@@ -59,15 +53,19 @@ class Vocabulary(BaseModel, extra="forbid", title="app/rules/item_search/vocabul
     packaging: Regex
     counts: Regex
     measures: Regex
+    food_state: Regex
     failing_light: Regex
+    light_sources: dict[str, frozenset[ItemId]]
     drugs: Regex
     containers: list[Plain]
     distinct_words: list[Plain]
+    dose_forms: list[Plain]
+    medicinal_chemicals: list[Plain]
+    chemical_uses: dict[ItemId, list[Plain]]
     spellings: dict[Plain, Plain]
     heads: dict[ItemId, list[Plain]]
     materials: list[Material]
     hazards: list[HazardModifier]
-    doses: Doses
 
 
 VOCABULARY = Vocabulary.model_validate(read_toml("item_search/vocabulary.toml"))

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Iterable, Iterator
-from itertools import filterfalse
+from itertools import filterfalse, product
 from typing import NamedTuple
 
 from pydantic import BaseModel
@@ -17,7 +17,7 @@ from app.runtime.caching import cache
 LONGEST_NAME = 30
 """The maximum number of characters of an item's name on either side of a word."""
 _NAME_START = re.compile(r"(?<= )|(?<=\d)(?=[가-힣])")
-_NAME_END = re.compile(r"\b|(?<=[가-힣]{2})|(?<=[a-z])(?=[가-힣])")
+_NAME_END = re.compile(r"(?<=\w)\b|(?<=[가-힣]{2})|(?<=[a-z])(?=[가-힣])")
 """A Korean name may end inside a word, but a single syllable is usually a coincidence."""
 
 
@@ -149,8 +149,7 @@ def _is_cancelled(word: Word, text: str, harmless: list[Word]) -> bool:
 def find_enclosing_names(text: str, start: int, end: int) -> Iterator[tuple[Item, bool]]:
     """Yields the item of each longer name that includes the range's end, and whether the name ends the text."""
     starts = [at for at in range(max(end - LONGEST_NAME, 0), end) if at in (0, start) or _NAME_START.match(text, at)]
-    for last in range(end, min(end + LONGEST_NAME, len(text)) + 1):
-        if text[last - 1] != " " and _NAME_END.match(text, last):
-            for first in starts:
-                if (first < start or last > end) and (item := names.find_literally(text[first:last])):
-                    yield item, last == len(text)
+    ends = [found.end() for found in _NAME_END.finditer(text, end) if found.end() <= end + LONGEST_NAME]
+    for last, first in product(ends, starts):
+        if (first < start or last > end) and (item := names.find_literally(text[first:last])):
+            yield item, last == len(text)

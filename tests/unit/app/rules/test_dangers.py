@@ -5,9 +5,9 @@ import pytest
 from app.rules import RECYCLABLE
 from app.rules.advice import advice_for_query, advice_for_scan, search_items
 from app.rules.catalogue import ITEMS, WARNINGS
-from app.rules.conditions import SPECIAL_RULES
 from app.rules.identification import decide_rule, list_insufficiencies
 from app.rules.item_search import Match, find_matching_items, read_name
+from app.rules.item_search.compounds import SPECIAL_RULES
 from tests.common.advice import advice_for_item
 
 CLOTHES = "재활용폐기물_의류및원단"

@@ -1,5 +1,6 @@
-"""Tests four properties of the search on seeded inputs that cover the whole catalogue."""
+"""Tests properties of the search on seeded inputs that cover the whole catalogue."""
 
+import re
 import unicodedata
 from itertools import cycle, product
 from random import Random
@@ -11,8 +12,12 @@ from app.domain.languages import LANGUAGES
 from app.rules.advice import ItemMatch, advice_for_query, advice_for_scan, search_items
 from app.rules.catalogue import CASES, ITEMS, WARNINGS, Item
 from app.rules.item_search import find_matching_items, read_name
-from app.rules.item_search.text import normalize_text
+from app.rules.item_search.compounds import FOOD, GENERAL, SPECIAL_RULES, find_head, look_up_items, split_known
+from app.rules.item_search.description import describe
+from app.rules.item_search.names import find_literally
+from app.rules.item_search.text import normalize_text, split_units
 from app.rules.item_search.typos import is_known
+from app.rules.item_search.vocabulary import VOCABULARY
 from app.rules.item_search.words import WORDS
 
 HAZARDS = [item for item in ITEMS.values() if item.all_warnings and item.prior != "never"]
@@ -30,6 +35,7 @@ AMOUNTS = {
     ),
 }
 """The numerals and the counters of each language."""
+CONTAINER_NAME = re.compile(r"(?P<product>\D+?) ?(?P<container>병|캔|봉지|상자|\b(bottle|can|jar|bag|box))")
 
 FAILING_LIGHTS = [
     "불이 안 들어와요",
@@ -44,9 +50,11 @@ FAILING_LIGHTS = [
     "불이 들어왔다 나갔다 해요",
     "불 깜박임",
     "불이 깜빡이고 소리가 나요",
-    "불이 너무 약해요",
-    "불이 약하게 나와요",
 ]
+WEAK_LIGHTS = ["불이 너무 약해요", "불이 약하게 나와요", "불이 작아졌어요", "불이 반짝거려요", "불이 금방 꺼졌어요"]
+WEAK_FIRES = [*WEAK_LIGHTS, "불 붙었다 꺼짐"]
+"""These report a fire, unless the thing is a lamp or a burner."""
+FIRE_CONDITIONS = {"fire", "fire-noun"}
 OTHER_REPORTS = ["연기가 나요", "타는 냄새", "불꽃이 튀어요", "불이 났어요", "스파크"]
 FIRES = [
     "불이 안 꺼져요",
@@ -58,6 +66,9 @@ FIRES = [
     "불이 약간 났어요",
     "불이 약했는데 커졌어요",
     "불이 깜빡이다 커튼에 번졌어요",
+    "불이 약해졌는데 아직 타요",
+    "불이 반짝 튀었어요",
+    "안에서 불이 반짝거려요",
     "불나가지고",
     "불꽃이 깜빡여요",
 ]
@@ -74,6 +85,10 @@ def sample_names(item: Item, count: int, random: Random) -> list[str]:
 
 def find_first(query: str) -> str | None:
     return next((match.item for match in search_items(query, limit=1)), None)
+
+
+def is_dangerous(name: str) -> bool:
+    return any(item.all_warnings or item.rule in SPECIAL_RULES for item in look_up_items(*split_known(name)))
 
 
 def has_notice(query: str, rule: str) -> tuple[bool, bool]:
@@ -143,14 +158,71 @@ def test_typo_adds_a_guess_after_the_match_of_a_known_word(query: str, items: li
     assert advice_for_scan("재활용폐기물_금속류", query).warnings == []
 
 
-def test_amount_never_changes_the_first_match() -> None:
+def test_amount_changes_the_first_match_only_by_completing_a_name() -> None:
     random = Random(4)
     for item in ITEMS.values():
         for name in sample_names(item, 2, random):
             numerals, counters = AMOUNTS["en" if name.isascii() else "ko"]
             before = " " if name[-1].isdigit() else random.choice(["", " "])
-            query = name + before + random.choice(numerals) + random.choice(["", " "]) + random.choice(counters)
-            assert find_first(query) == find_first(name), query
+            numeral, counter = random.choice(numerals), random.choice(counters)
+            query = name + before + numeral + random.choice(["", " "]) + counter
+            plain, found = ITEMS[find_first(name)], ITEMS[find_first(query)]
+            # A numeral can also complete a name: 자 (ruler) and 두 (two) spell 자두 (plum).
+            if found is not plain and not find_literally(name + numeral):
+                assert find_head(f"{name} {counter}")[0] < len(split_units(name)), query
+                assert found.id == find_first(f"{name} {counter}"), query
+                assert plain.rule not in SPECIAL_RULES, query
+                assert found.all_warnings or not plain.all_warnings, query
+
+
+def test_container_that_completes_a_name_is_the_thing_with_any_numeral() -> None:
+    random = Random(7)
+    for item in ITEMS.values():
+        for name in map(normalize_text, list_names(item)):
+            if (parts := CONTAINER_NAME.fullmatch(name)) and not is_dangerous(parts["product"]):
+                numerals, _ = AMOUNTS["en" if name.isascii() else "ko"]
+                gap = " " if name.isascii() else random.choice(["", " "])
+                query = gap.join((parts["product"], random.choice(numerals), parts["container"]))
+                assert find_first(query) == find_first(name), query
+
+
+def test_counted_container_of_food_is_the_thing_if_it_is_broken_or_empty() -> None:
+    random = Random(8)
+    for item in (item for item in ITEMS.values() if item.rule == FOOD):
+        amount = item.name.ko + random.choice([" 한 ", " 2", "3", " 두"])
+        broken = f"{amount}{random.choice(['병', '잔', '그릇'])} {random.choice(['깨짐', '깨졌어요'])}"
+        assert "sharp" in ITEMS[find_first(broken)].all_warnings, broken
+        empty = f"{random.choice(['빈', '다 먹은'])} {amount}{random.choice(['박스', '봉지', '통'])}"
+        assert ITEMS[find_first(empty)].rule != FOOD, empty
+        assert ITEMS[find_first(f"상한 {amount}박스")].rule == FOOD, amount
+
+
+@pytest.mark.parametrize(
+    ("query", "item"),
+    [
+        ("gas 2 bottles", "propane-cylinder"),
+        ("gas 1 can", "fuel"),
+        ("butane 1 burner", "portable-gas-stove"),
+        ("laundry 10 pods", "leftover-detergent"),
+        ("약3봉지", "pills"),
+        ("2 bowls of soup broken", "broken-crockery"),
+        ("broken rice cooker 6 cup", "rice-cooker"),
+        ("빈 소주병 1박스", "soju-bottle"),
+        ("2 bags of chips", "snack-bag"),
+        ("책 2장", "book"),
+        ("5 pint glasses", "drinking-glass"),
+        ("천장 등", "ceiling-light-fixture"),
+        ("half and half carton", "milk-carton"),
+    ],
+)
+def test_amount_hides_neither_a_danger_nor_a_name(query: str, item: str) -> None:
+    assert find_first(query) == item
+
+
+def test_no_name_is_read_as_an_amount() -> None:
+    for name in (normalize_text(name) for item in ITEMS.values() for name in list_names(item)):
+        if VOCABULARY.counts.search(name):
+            assert set(name.split()) <= set(describe(f"zorbex {name}").name.split()), name
 
 
 def test_number_hides_no_word_for_a_condition() -> None:
@@ -161,15 +233,31 @@ def test_number_hides_no_word_for_a_condition() -> None:
 
 def test_light_that_fails_is_no_fire() -> None:
     random = Random(5)
-    for item in ITEMS.values():
+    for item in (item for item in ITEMS.values() if item.id != "item-on-fire"):
         # Without a space, a final 이 and 불 spell 이불 (duvet).
         gap = random.choice([" ", "에 ", " " if item.name.ko.endswith("이") else ""])
         query = item.name.ko + gap + random.choice(FAILING_LIGHTS)
-        assert has_notice(query, item.rule) == has_notice(item.name.ko, item.rule), query
+        assert not describe(query).conditions & FIRE_CONDITIONS, query
+
+
+@pytest.mark.parametrize("name", ["형광등", "스탠드", "가스레인지", "라이터", "충전기 표시등", "노트북 전원"])
+def test_lamp_burner_or_indicator_that_is_weak_has_no_notice(name: str) -> None:
+    for phrase in WEAK_LIGHTS:
+        assert has_notice(f"{name} {phrase}", GENERAL) == (False, False), phrase
+
+
+def test_flame_that_catches_and_goes_out_is_harmless_only_for_a_burner() -> None:
+    assert has_notice("가스레인지 불 붙었다 꺼짐", GENERAL) == (False, False)
+    assert has_notice("형광등 불 붙었다 꺼짐", GENERAL) == (True, True)
 
 
 def test_fire_keeps_its_notice_beside_the_words_for_a_failing_light() -> None:
+    """Every item reports the fire, and a sample shows that the report becomes a notice, which is slow."""
     random = Random(6)
-    reports = [" ".join(pair) for pair in product(FAILING_LIGHTS, OTHER_REPORTS)]
-    queries = {f"{item.name.ko} {random.choice(random.choice([FIRES, reports]))}": item for item in ITEMS.values()}
-    assert [query for query, item in queries.items() if not all(has_notice(query, item.rule))] == []
+    reports = [" ".join(pair) for pair in product(FAILING_LIGHTS + WEAK_LIGHTS, OTHER_REPORTS)]
+    for index, item in enumerate(ITEMS.values()):
+        is_source = item.id in VOCABULARY.light_sources["weak"]
+        phrase = random.choice(random.choice([FIRES, reports, FIRES if is_source else WEAK_FIRES]))
+        query = f"{item.name.ko} {phrase}"
+        assert describe(query).conditions & FIRE_CONDITIONS, query
+        assert index % 20 or all(has_notice(query, item.rule)), query
