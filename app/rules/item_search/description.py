@@ -61,12 +61,12 @@ def _keep(found: re.Match[str]) -> str:
     """Returns the end of an amount or of a failing light that still says something about the thing."""
     text, start, groups = found.string, found.start(), found.groupdict("")
     numeral = groups.get("numeral", "")
-    is_name = any(any(find_enclosing_names(text, start, start + len(part))) for part in (numeral, found[0]) if part)
-    sources = [ids for group, ids in VOCABULARY.light_sources.items() if groups.get(group)]
-    if is_name or any(_find_subject(found).id not in ids for ids in sources):
-        return found[0]
     # A numeral without a space before it has to follow a name: 수박한통 has an amount, but 투명한 통 has none.
     is_ending = numeral.isalpha() and text[start - 1 : start].isalpha() and not compounds.find_head(text[:start])[1]
+    is_name = any(any(find_enclosing_names(text, start, start + len(part))) for part in (numeral, found[0]) if part)
+    sources = [ids for group, ids in VOCABULARY.light_sources.items() if groups.get(group)]
+    if is_name or (is_ending and " " in found[0]) or any(_find_subject(found).id not in ids for ids in sources):
+        return found[0]
     return (groups.get("counter") and _keep_counter(found)) or (found[0] if is_ending else "")
 
 
