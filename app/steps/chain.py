@@ -61,9 +61,10 @@ def serialize_prompt_data(document: Mapping[str, Any]) -> str:
 def classify_photo(scan_id: str, inputs: StepInput) -> StepOutcome:
     """Classifies the photo. Clients see the classification and its advice as the scan's partial result."""
     models = clients.models()
-    with _as_step_failure():
-        # Building the messages may download and decode the picture.
-        models.client.raise_if_held(model=models.vision, name=CLASSIFICATION_FORM)
+    if inputs.photo is None:
+        with _as_step_failure():
+            # Building the messages may download and decode the picture.
+            models.client.raise_if_held(model=models.vision, name=CLASSIFICATION_FORM)
     messages = _build_vision_messages(inputs)
     answer = ask_model(models.vision, CLASSIFICATION_FORM, WasteClassification, messages)
     output: dict[str, Any] = {
