@@ -18,6 +18,7 @@ from app.steps.chain import ANSWER_FORM, CLASSIFICATION_FORM
 from tests.common.clients import Json, ModelControl, Scans, wait_for
 from tests.common.load import ENDS, Load
 from tests.common.processes import frozen
+from tests.common.rewards import CAN
 from tests.containers.support.application import WORKER, Application
 
 ANSWER_SECONDS = 6.0
@@ -84,7 +85,8 @@ def test_redis_outage_is_reported_and_loses_no_scan(
         with Load(scans, per_second=5, seconds=8, photo=photo) as load:
             wait_for("a scan to be taken", lambda: load.accepted)
             with application.without("redis"):
-                assert_retry_after(scans.post(photo), 503)
+                # An upload could get 429 first, while the load's photos occupy the decoders.
+                assert_retry_after(scans.post_url(CAN), 503)
                 assert_retry_after(scans.http.get(f"/task/{under_way[0]}/status"), 503)
                 unready = scans.http.get("/readyz")
                 assert_retry_after(unready, 503)
