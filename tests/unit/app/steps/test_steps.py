@@ -146,7 +146,8 @@ def test_unsure_answer_lists_guesses_and_warnings() -> None:
         ("lighter", "라이터", 0.4),
         ("usb-stick", "USB 메모리", 0.3),
     ]
-    assert (result["disposal_steps"], result["warnings"]) == ([], advice_for_item("lighter").warnings)
+    [warning] = advice_for_item("lighter").warnings
+    assert (result["disposal_steps"], result["warnings"]) == ([], [f"라이터인 경우: {warning}"])
     assert not RewardRequest.model_validate(outcome.output).may_earn
 
 
