@@ -73,7 +73,7 @@ def list_replays(application: Application, scale: int) -> Iterator[Case]:
 def list_dead_letter_commands(application: Application, scale: int) -> Iterator[Case]:
     count = 500 * scale
     add_dead_letters(application, count)
-    for words in ("list", "archive --all", "archive --all --yes", "restore --all --yes", "purge --all --yes"):
+    for words in ("list", "archive --all", "archive --all --yes", "restore --all --yes", "discard --all --yes"):
         command = (REWARDS, "python", "-m", "app.deadletters", *words.split())
         services = (REWARDS, "rabbitmq")
         yield Case(f"deadletters {words}", f"{count:,} letters", services, lambda c=command: application.exec(*c))
