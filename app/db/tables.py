@@ -6,18 +6,13 @@ from sqlalchemy import (
     BigInteger,
     Boolean,
     Column,
-    ColumnElement,
     DateTime,
     MetaData,
     Sequence,
     Table,
     Text,
     Uuid,
-    column,
-    select,
-    text,
 )
-from sqlalchemy.dialects.postgresql import Insert, insert
 
 metadata = MetaData()
 
@@ -120,13 +115,6 @@ my_scans = Table(
 )
 
 _OWNERSHIPS = uuid.uuid5(uuid.NAMESPACE_DNS, "ownership.eco2")
-
-
-def build_conditional_insert(table: Table, condition: ColumnElement[bool]) -> Insert:
-    """Returns an INSERT of the rows that meet ``condition``. Pass them as a JSON array, named after the table."""
-    names = [table_column.name for table_column in table.columns if table_column is not events.c.position]
-    rows = text(f"json_populate_recordset(CAST(NULL AS {table.name}), :{table.name})")
-    return insert(table).from_select(names, select(*map(column, names)).select_from(rows).where(condition))
 
 
 def ownership_id(user_id: str, character_code: str) -> uuid.UUID:

@@ -8,13 +8,14 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from sqlalchemy import CTE, Connection, Engine, Table, bindparam, exists, func, or_, select
-from sqlalchemy.dialects.postgresql import Insert, insert
+from sqlalchemy.dialects.postgresql import Insert
 
-from app.db.tables import build_conditional_insert, my_scans, user_characters
+from app.db.bulk import Row, build_bulk_insert, insert_rows
+from app.db.tables import my_scans, user_characters
 from app.domain.rewards import Character
 from app.events import Event, RewardGranted, ScanCompleted
 from app.events.batch import Save
-from app.events.saving import Row, build_user_character_rows, save_transaction, update_if_newer
+from app.events.saving import build_user_character_rows, save_transaction, update_if_newer
 
 _SCAN_COLUMNS = ("major_category", "middle_category", "completed_at")
 
@@ -27,8 +28,10 @@ def _upsert_scans(statement: Insert) -> Insert:
     )
 
 
-_INSERTS = {my_scans: _upsert_scans(insert(my_scans)), user_characters: update_if_newer(insert(user_characters))}
-_COUNTED = {"preserve_rowcount": True}
+_INSERTS = {
+    my_scans: _upsert_scans(build_bulk_insert(my_scans)),
+    user_characters: update_if_newer(build_bulk_insert(user_characters)),
+}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -71,11 +74,7 @@ def update_projection(connection: Connection, events: Sequence[Event]) -> int:
 
     Events may be duplicated or out of order. Irrelevant types are ignored.
     """
-    return sum(
-        connection.execute(_INSERTS[table], rows, execution_options=_COUNTED).rowcount
-        for table, rows in build_projected_rows(events).items()
-        if rows
-    )
+    return sum(insert_rows(connection, _INSERTS[table], rows) for table, rows in build_projected_rows(events).items())
 
 
 def build_projection_inserts(stored: CTE) -> list[Insert]:
@@ -84,14 +83,15 @@ def build_projection_inserts(stored: CTE) -> list[Insert]:
     Bind the result of ``build_projected_rows``.
     """
     return [
-        _upsert_scans(build_conditional_insert(my_scans, exists().where(stored.c.type == ScanCompleted.type))),
-        update_if_newer(build_conditional_insert(user_characters, exists().where(stored.c.type == RewardGranted.type))),
+        _upsert_scans(build_bulk_insert(my_scans, exists().where(stored.c.type == ScanCompleted.type))),
+        update_if_newer(build_bulk_insert(user_characters, exists().where(stored.c.type == RewardGranted.type))),
     ]
 
 
 def build_projected_rows(events: Sequence[Event]) -> dict[Table, list[Row]]:
+    # One INSERT cannot update a row twice, so only the last of a scan's duplicates is kept.
+    scans = {(event.task_id, event.user_id): event for event in events if isinstance(event, ScanCompleted)}
     # Sort the rows, so that concurrent writers lock them in the same order and cannot deadlock.
-    scans = sorted((event for event in events if isinstance(event, ScanCompleted)), key=lambda scan: scan.task_id)
     rows = [
         {
             "user_id": scan.user_id,
@@ -100,7 +100,7 @@ def build_projected_rows(events: Sequence[Event]) -> dict[Table, list[Row]]:
             "middle_category": scan.classification.middle_category,
             "completed_at": scan.completed_at,
         }
-        for scan in scans
+        for _, scan in sorted(scans.items())
     ]
     characters = build_user_character_rows([event for event in events if isinstance(event, RewardGranted)])
     return {my_scans: rows, user_characters: characters}

@@ -7,13 +7,13 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from operator import attrgetter, itemgetter
-from typing import Any
 
 from prometheus_client import Counter, Histogram
-from sqlalchemy import Connection, Engine, Table
-from sqlalchemy.dialects.postgresql import Insert, insert
+from sqlalchemy import Connection, Engine
+from sqlalchemy.dialects.postgresql import Insert
 from sqlalchemy.exc import DataError, DBAPIError, IntegrityError, SQLAlchemyError, StatementError
 
+from app.db.bulk import Row, build_bulk_insert, insert_rows
 from app.db.tables import character_ownerships, ownership_id, user_characters
 from app.events import Event, RewardGranted
 from app.events.batch import Outage, Save
@@ -27,29 +27,23 @@ INSERTED = Histogram(
 )
 WRITTEN = Counter("saver_rows_written_total", "Rows that were inserted or updated.", ["table"])
 
-Row = dict[str, Any]
-
-_COUNTED = {"preserve_rowcount": True}
-"""SQLAlchemy keeps an INSERT's row count only with this option."""
+_INSERT_OWNERSHIPS = build_bulk_insert(character_ownerships).on_conflict_do_nothing()
 
 
 def save_ownerships(database: Engine) -> Save:
     """Returns a ``Save`` function for character ownerships. It leaves existing rows unchanged."""
-    return partial(_save_rows, database, character_ownerships, build_ownership_rows, Insert.on_conflict_do_nothing)
+    return partial(_save_rows, database, _INSERT_OWNERSHIPS, build_ownership_rows)
 
 
 def save_user_characters(database: Engine) -> Save:
     """Returns a ``Save`` function for the users' copies of their characters."""
-    return partial(_save_rows, database, user_characters, build_user_character_rows, update_if_newer)
+    return partial(_save_rows, database, update_if_newer(build_bulk_insert(user_characters)), build_user_character_rows)
 
 
 def restore_ownerships(connection: Connection, events: Sequence[Event]) -> int:
     """Inserts the missing ownerships of these events in the caller's transaction, and returns their number."""
     rows = build_ownership_rows([event for event in events if isinstance(event, RewardGranted)])
-    if not rows:
-        return 0
-    statement = insert(character_ownerships).on_conflict_do_nothing()
-    return connection.execute(statement, rows, execution_options=_COUNTED).rowcount
+    return insert_rows(connection, _INSERT_OWNERSHIPS, rows)
 
 
 def update_if_newer(statement: Insert) -> Insert:
@@ -63,17 +57,15 @@ def update_if_newer(statement: Insert) -> Insert:
 
 def _save_rows(
     database: Engine,
-    table: Table,
+    statement: Insert,
     rows_of: Callable[[Sequence[RewardGranted]], list[Row]],
-    on_conflict: Callable[[Insert], Insert],
     events: Sequence[RewardGranted],
 ) -> None:
     rows = rows_of(events)
     with save_transaction(database) as connection:
-        statement = on_conflict(insert(table).values(rows))
-        written = connection.execute(statement, execution_options=_COUNTED).rowcount
-    INSERTED.labels(table.name).observe(len(rows))
-    WRITTEN.labels(table.name).inc(max(0, written))
+        written = insert_rows(connection, statement, rows)
+    INSERTED.labels(statement.table.name).observe(len(rows))
+    WRITTEN.labels(statement.table.name).inc(written)
 
 
 @contextmanager

@@ -1,18 +1,16 @@
 """The event store. Each event is written once, in the same transaction as the change that it describes."""
 
-import json
 import uuid
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
 from sqlalchemy import ColumnElement, Connection, Engine, RowMapping, Select, Table, column, delete, select
-from sqlalchemy.dialects.postgresql import insert
 
-from app.db.tables import build_conditional_insert, events, outbox
+from app.db.bulk import Row, build_bulk_insert, encode_rows, insert_rows
+from app.db.tables import events, outbox
 from app.events import CONTENT_TYPE, Event, UnreadableEvent, read_event, write_event
 from app.events.my import build_projected_rows, build_projection_inserts
-from app.events.saving import Row
 from app.settings import EventBus
 
 event_type: ColumnElement[str] = column("type")
@@ -33,14 +31,9 @@ class EventRecordingQuery:
         self._uses_kafka = bus is EventBus.KAFKA
         # A single statement needs no explicit transaction. Kafka's outbox needs a second statement.
         self._database = database if self._uses_kafka else database.execution_options(isolation_level="AUTOCOMMIT")
-        stored = (
-            build_conditional_insert(events, has_happened)
-            .on_conflict_do_nothing()
-            .returning(events.c.type)
-            .cte("stored")
-        )
+        stored = build_bulk_insert(events, has_happened).on_conflict_do_nothing().returning(events.c.type).cte("stored")
         inserts = (
-            [build_conditional_insert(outbox, event_type.in_(select(stored)))]
+            [build_bulk_insert(outbox, event_type.in_(select(stored)))]
             if self._uses_kafka
             else build_projection_inserts(stored)
         )
@@ -54,11 +47,8 @@ class EventRecordingQuery:
             if self._uses_kafka
             else build_projected_rows(possible)
         )
-        rows_as_json = {
-            table.name: json.dumps(table_rows, ensure_ascii=False, default=str) for table, table_rows in rows.items()
-        }
         with self._database.begin() as connection:
-            row = connection.execute(self._statement, {**values, **rows_as_json}).mappings().first()
+            row = connection.execute(self._statement, {**values, **encode_rows(rows)}).mappings().first()
             if self._uses_kafka:
                 _delete_from_outbox(connection, rows[outbox])
             return row
@@ -78,7 +68,7 @@ def read_event_batch(connection: Connection, first: int, *conditions: ColumnElem
 def resend_events(connection: Connection, to_resend: Sequence[Event]) -> int:
     """Resends stored events to Kafka through the outbox. Returns their number."""
     if rows := [_build_outbox_row(event) for event in to_resend]:
-        connection.execute(insert(outbox), rows)
+        insert_rows(connection, build_bulk_insert(outbox), rows)
         _delete_from_outbox(connection, rows)
     return len(rows)
 

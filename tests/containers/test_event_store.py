@@ -10,12 +10,16 @@ import pytest
 
 from app import topology
 from app.character.client import CharacterClient
+from app.db.database import create_database
 from app.domain.rewards import Classification, RewardRequest, RewardStatus
+from app.events import ScanCompleted
+from app.events.my import save_my
 from app.rules import RECYCLABLE
 from lab.clients.rewards import RewardRows
 from tests.common.clients import Broker, Json, ModelControl, Scans, wait_for
 from tests.common.rewards import CAN, CELERY, UNKNOWN, assert_all_granted_once, celery_headers, submit, task_body
 from tests.containers.support.application import CHARACTER, REWARDS, Application
+from tests.containers.support.postgres_failover import read_postgres_settings
 
 GRPC_PORT = 50051
 COMPLETED = "scan.completed.v1"
@@ -134,6 +138,19 @@ def test_replay_restores_only_missing_rows(application: Application, scans: Scan
     assert get_me(scans, rows.user_id_at(3))["scans"] == []
     assert replay(application, since=start).endswith("10 events, 3 rows changed")
     assert [get_me(scans, rows.user_id_at(position)) for position in range(5)] == before
+
+
+def test_batch_with_duplicates_counts_each_scan_once(application: Application, scans: Scans, rows: RewardRows) -> None:
+    """Kafka can deliver an event twice within one batch."""
+    user = rows.user_id_at(0)
+    seen = Classification(major_category=RECYCLABLE, middle_category='"종이" \\')
+    scan = {"user_id": user, "classification": seen, "has_rules": True, "insufficient": False}
+    first, second = (ScanCompleted(task_id=str(uuid.uuid4()), completed_at=datetime.now(UTC), **scan) for _ in "12")
+    database = create_database(read_postgres_settings(application), connections=1)
+    save_my(database)([first, second, first])
+    database.dispose()
+    [category] = get_me(scans, user)["scans"]
+    assert (category["middle_category"], category["count"]) == (seen.middle_category, 2)
 
 
 @pytest.mark.long

@@ -1,5 +1,6 @@
 """Tests the savers' statements and their handling of PostgreSQL errors. The cluster tests use a real database."""
 
+import json
 import uuid
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
@@ -63,6 +64,7 @@ class FakeDatabase:
     def __init__(self, error: Exception | None = None) -> None:
         self._error = error
         self.statements: list[str] = []
+        self.rows: list[Any] = []
 
     def begin(self) -> "FakeDatabase":
         return self
@@ -72,10 +74,11 @@ class FakeDatabase:
 
     def __exit__(self, *_: object) -> None: ...
 
-    def execute(self, statement: Any, execution_options: object) -> Any:
+    def execute(self, statement: Any, parameters: dict[str, str], execution_options: object) -> Any:
         if self._error:
             raise self._error
         self.statements.append(str(statement.compile(dialect=postgresql.dialect())))  # type: ignore[no-untyped-call]
+        self.rows.append(json.loads(parameters[statement.table.name]))
         return SimpleNamespace(rowcount=1)
 
 
@@ -85,7 +88,7 @@ def test_batch_is_one_idempotent_statement() -> None:
     save_ownerships(database)(events)
     save_user_characters(database)(events)
     owned, copies = database.statements
-    assert owned.count("%(user_id_m") == copies.count("%(user_id_m") == 50
+    assert [len(rows) for rows in database.rows] == [50, 50]
     assert owned.endswith("ON CONFLICT DO NOTHING")
     assert "ON CONFLICT (user_id, character_code) DO UPDATE SET" in copies
     assert copies.endswith("WHERE user_characters.updated_at < excluded.updated_at"), (
