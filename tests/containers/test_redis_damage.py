@@ -19,6 +19,7 @@ SERVICE = "damaged-redis"
 KEYS = 1000
 AS_POD_USER = ("setpriv", "--reuid=10001", "--regid=10001", "--clear-groups")
 WAITS = "Redis cannot load its files, and waits."
+TRIES_AGAIN = "Redis cannot use its volume, and tries again."
 
 FUNCTIONS = rf"""
     export REDISCLI_AUTH=example
@@ -36,7 +37,9 @@ FUNCTIONS = rf"""
         : >/tmp/log
         setsid sh /etc/redis/start.sh /etc/redis/redis.conf >>/tmp/log 2>&1 </dev/null &
         echo $! >/tmp/pid
-        until [ "$(redis-cli ping)" = PONG ] || grep -qF '{WAITS}' /tmp/log || ! kill -0 $!; do sleep 0.05; done
+        until [ "$(redis-cli ping)" = PONG ] || grep -qF -e '{WAITS}' -e '{TRIES_AGAIN}' /tmp/log || ! kill -0 $!; do
+            sleep 0.05
+        done
     }}
     crash() {{
         [ ! -e /tmp/pid ] || kill -s KILL -- -"$(cat /tmp/pid)" || true
@@ -176,6 +179,22 @@ def test_redis_starts_on_a_full_volume(server: Server, filler: str) -> None:
     assert server.read("redis-cli dbsize") == str(KEYS), log
 
 
+UNUSABLE_VOLUMES = {
+    # After a clean stop, Redis has to write a new manifest.
+    "full after a clean stop": ("redis-cli shutdown", "fill /data/other", "rm /data/other"),
+    "unreadable": (":", 'chmod 000 "$(last)"', 'chmod 600 "$(last)"'),
+}
+
+
+@pytest.mark.parametrize(("stop", "fault", "repair"), UNUSABLE_VOLUMES.values(), ids=UNUSABLE_VOLUMES)
+def test_unusable_volume_is_no_damage(server: Server, stop: str, fault: str, repair: str) -> None:
+    log = server.read(f"{{ {WRITE_KEYS}\n{stop}; crash; {fault}; start; }} >/dev/null; cat /tmp/log")
+    assert TRIES_AGAIN in log
+    assert "not waiting" in server.run("sh /etc/redis/redis-aof.sh discard", check=False).stderr
+    server.run(repair)
+    assert server.wait_for_keys() == KEYS
+
+
 def test_redis_starts_after_its_log_has_filled_the_volume_and_reports_the_failing_rewrite(server: Server) -> None:
     overwrite_one_key = "head -c 500000 /dev/zero | redis-cli -r 40 -x set large || true"
     log = server.restart_after(writes=overwrite_one_key)
@@ -208,6 +227,7 @@ def test_make_run_shows_the_damage_and_the_choices(application: Application) -> 
         application.exec("redis", "sh", "-ec", damage)
         application.kill("redis")
         wait_for("the refusal", lambda: WAITS in application.logs("redis"))
-        with pytest.raises(CliError, match=r"(?s)files are damaged.*sh /etc/eco2/redis-aof\.sh cut"):
+        with pytest.raises(CliError, match=r"(?s)files are damaged.*sh /etc/eco2/redis-aof\.sh cut.*run` again"):
             launch_containers(application._compose)
         application._compose.read("exec", "-T", "redis", "sh", "/etc/eco2/redis-aof.sh", "cut")
+        launch_containers(application._compose)

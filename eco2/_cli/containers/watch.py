@@ -115,7 +115,8 @@ class FailureWatcher:
             prefix = "eco2" if self._compose.checkout.called_in else "python3 -m eco2"
             raise CliError(
                 f"the application did not start, because Redis' files are damaged:\n{last_lines(damage)}\n"
-                f"To run a command in that container, put `{prefix} compose exec redis` before it."
+                f"To run a command in that container, put `{prefix} compose exec redis` before it. "
+                f"Then run `{self._compose.checkout.command('run')}` again."
             )
 
     def _poll_containers(self) -> None:

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Checks and repairs the append-only files of a Redis that has not started: redis-aof.sh check | cut | discard.
 #   check     cuts a damaged end. After any other damage, it changes nothing, writes the file DAMAGE and fails.
+#             If the volume is full or inaccessible, and Redis therefore cannot start, it fails without that file.
 #   cut       keeps only the writes before the damage
 #   discard   deletes all data
 # None of them needs a free block on the volume. AOF names the files' folder, and REPAIR the script that a person runs.
@@ -12,6 +13,7 @@ MANIFEST=$AOF/appendonly.aof.manifest
 DAMAGE=/dev/shm/redis-damage
 SCRATCH=/dev/shm/redis-check
 KILLED=137
+VOLUME_ERRORS='no space left|quota exceeded|permission denied|read-only file system'
 
 list_incremental_files() { sed -nE 's/^file ([^ ]+) .*type i( .*)?$/\1/p' "$MANIFEST"; }
 
@@ -94,7 +96,12 @@ check() {
             "loses all writes from there on, so deleted data may return"
         cut_damaged_end
     fi
-    log=$(try_loading 2>/dev/null) || refuse "$(echo "$log" | tail -n 5 | cut -c 1-300)"
+    log=$(try_loading 2>/dev/null) && return
+    log=$(echo "$log" | tail -n 5 | cut -c 1-300)
+    echo "$log" | grep -qiE "$VOLUME_ERRORS" || refuse "$log"
+    echo "$log"
+    echo "Redis cannot use its volume, and tries again. Enlarge the volume, or correct its permissions."
+    exit 1
 }
 
 require_damage() {

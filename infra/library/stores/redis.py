@@ -29,7 +29,7 @@ VOLUME_FACTOR = 4
 copy, and the fourth is for a replica's dump or the writes during the rewrite.
 """
 _REWRITE_BYTES = 256 * 2**20
-"""Redis loads a file of this size in about a second at startup, even if it contains only small writes."""
+"""Redis checks and loads a file of this size within seconds at startup, even if it contains only small writes."""
 
 
 @dataclass(frozen=True, kw_only=True)
