@@ -29,7 +29,7 @@ def _replace_settings() -> dict[str, str]:
     chosen = pulumi.runtime.get_config(REPLACED_IMAGES)
     keys = sorted(list_own_image_keys(project).difference(json.loads(chosen or "{}")))
     images = {key: image for key in keys if (image := pulumi.runtime.get_config(key))}
-    if not images or not (changed := find_changed_images(read_resources().values(), images)):
+    if not images or not (changed := find_changed_images((read_resources() or {}).values(), images)):
         return {}
     try:
         releases = Releases(read_history(read_stack, project), project)

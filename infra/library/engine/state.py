@@ -93,20 +93,20 @@ def saves_each_step() -> bool:
     return os.environ.get("PULUMI_SKIP_CHECKPOINTS", "").lower() not in ("1", "true")
 
 
-async def export_resources() -> dict[str, Any]:
+async def export_resources() -> dict[str, Any] | None:
     """Returns the result of ``read_resources``, without blocking."""
     return await asyncio.wrap_future(_THREADS.submit(copy_context().run, read_resources))
 
 
-def read_resources() -> dict[str, Any]:
+def read_resources() -> dict[str, Any] | None:
     """Returns the resources by URN, with the options that the engine does not tell a program. Secrets stay encrypted.
 
-    The result is empty if the CLI cannot read the stack.
+    The result is None if the CLI cannot read the stack.
     """
     try:
         resources = read_stack("export").get("deployment", {}).get("resources", ())
     except UnreadableStack:
-        return {}
+        return None
     return {resource["urn"]: resource for resource in resources if not resource.get("delete")}
 
 

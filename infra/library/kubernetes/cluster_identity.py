@@ -26,14 +26,24 @@ _DEFAULT_PROVIDER = re.compile(r"::pulumi:providers:kubernetes::default(_.+)?$")
 _FIRST_KINDS = {"Namespace": 0, "Deployment": 1, "ServiceAccount": 2}
 """The kinds to compare first. A user who cannot read namespaces can usually read the others."""
 _MAX_READS = 12
+_NO_EXPORT = (
+    "Cannot check whether the stack is deployed to this cluster, or whether this update returns to an older image, "
+    "because the program cannot run `pulumi stack export`. Put pulumi on the PATH, with access to the stack's backend."
+)
 
 
 async def require_deployed_cluster(
-    cluster: LiveCluster, provider: pulumi.ProviderResource | None, state: Mapping[str, Resource]
+    cluster: LiveCluster, provider: pulumi.ProviderResource | None, state: Mapping[str, Resource] | None
 ) -> None:
-    """Raises ``SettingsError`` if the context is missing, or if its cluster has none of the provider's objects."""
+    """Raises ``SettingsError`` if the context is missing, or if its cluster has none of the provider's objects.
+
+    ``state`` is None if the stack cannot be exported.
+    """
     if cluster.may_differ_from_provider:
         return
+    if state is None:
+        warn_once(_NO_EXPORT)
+        state = {}
     urn = await provider.urn.future() if provider else None
     # The objects of a replaced provider refer to its former ID. Pulumi moves them to the new cluster.
     settings = {

@@ -66,7 +66,7 @@ async def check_removals(declarations: Declarations) -> None:
     removed = await _find_removed(state, declarations)
     if not any(_may_be_protected(state[urn]["type"], outputs) for urn, outputs in removed.items()):
         return
-    records = await export_resources()
+    records = await export_resources() or {}
     if not records.keys() >= removed.keys():
         _check_without_export(removed, declarations)
     elif protected := [urn for urn in removed if records[urn].get("protect")]:

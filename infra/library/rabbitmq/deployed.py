@@ -84,11 +84,11 @@ class DeployedTopology:
 
     async def read_options(self, found: DeployedObject) -> Mapping[str, Any]:
         """Returns the resource as an export has it. It is empty if the export fails, or is from another backend."""
-        record: Mapping[str, Any] = (await self._export).get(found.urn, {})
+        record: Mapping[str, Any] = (await self._export or {}).get(found.urn, {})
         return record if record.get("outputs", {}).get("metadata", {}).get("uid") == found.uid else {}
 
     @cached_property
-    def _export(self) -> asyncio.Future[dict[str, Any]]:
+    def _export(self) -> asyncio.Future[dict[str, Any] | None]:
         return asyncio.ensure_future(export_resources())
 
     def may_contain(self, found: DeployedObject) -> bool:

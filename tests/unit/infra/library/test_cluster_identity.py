@@ -1,6 +1,7 @@
 """Tests which cluster a provider may reach. tests/cluster/test_contexts.py uses the real engine and two clusters."""
 
 import asyncio
+import subprocess
 from typing import Any
 from unittest.mock import AsyncMock, Mock
 
@@ -8,6 +9,7 @@ import pulumi
 import pytest
 
 from infra.library.engine.errors import SettingsError
+from infra.library.engine.state import read_resources
 from infra.library.kubernetes import cluster_identity
 from infra.library.kubernetes.api import ClusterReadError, MissingContextError
 from infra.library.kubernetes.live import LiveCluster
@@ -31,7 +33,7 @@ def read(monkeypatch: pytest.MonkeyPatch) -> AsyncMock:
     return read
 
 
-def check(state: dict[str, Any], provider: str = "", **settings: Any) -> None:
+def check(state: dict[str, Any] | None, provider: str = "", **settings: Any) -> None:
     resource = Mock(urn=Mock(future=AsyncMock(return_value=PROVIDERS + provider))) if provider else None
     asyncio.run(cluster_identity.require_deployed_cluster(LiveCluster(**settings), resource, state))
 
@@ -76,9 +78,20 @@ def test_unreadable_cluster_gets_a_warning(read: AsyncMock, monkeypatch: pytest.
 
 
 @pytest.mark.usefixtures("read")
+@pytest.mark.parametrize(("export", "warns"), [(FileNotFoundError(), True), ([Mock(stdout="{}")], False)])
+def test_failed_export_gets_a_warning_unlike_a_new_stack(
+    monkeypatch: pytest.MonkeyPatch, export: Any, warns: bool
+) -> None:
+    monkeypatch.setattr(subprocess, "run", Mock(side_effect=export))
+    monkeypatch.setattr(pulumi.log, "warn", warn := Mock())
+    check(read_resources())
+    assert ("cannot run `pulumi stack export`" in str(warn.call_args_list)) is warns
+
+
+@pytest.mark.usefixtures("read")
 def test_missing_context_is_refused_unless_the_program_may_create_it(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(LiveCluster, "find_address", AsyncMock(side_effect=MissingContextError))
-    for state, provider in (({}, ""), (deployed("mine"), "mine")):
+    for state, provider in (({}, ""), (None, ""), (deployed("mine"), "mine")):
         with pytest.raises(SettingsError, match="rename-context YOUR_CONTEXT dev"):
             check(state, provider, context="dev")
     check({}, "mine", context="dev")
