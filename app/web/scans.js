@@ -1,12 +1,12 @@
 /**
  * The scans of this tab. They are stored from the moment of their submission, so that Back or a reload loses none.
  *
- * A scan is `{ key, taskId, photo, thumbnail, question, startedAt, seconds, notBefore, storedAt, refusal, isSeen,
- * isListed }`.
+ * A scan is `{ key, taskId, photo, thumbnail, question, startedAt, seconds, notBefore, storedAt, secret, refusal,
+ * isSeen, isListed }`.
  * - `key` is its idempotency key. `taskId` is null until it is accepted.
  * - `photo` and `thumbnail` are data URLs, or null.
  * - `startedAt` and `notBefore`, the earliest time for a retry, are in ms since 1970. `seconds` is its duration.
- * - `storedAt` is the time at which the photo was moved to IndexedDB, if it is there.
+ * - `storedAt` is the time at which the photo was moved to IndexedDB, if it is there. `secret` decrypts it.
  * - `refusal` is `{ kind, isFinal }` after a failed upload that must not be repeated, ever or until `notBefore`.
  * - `isSeen` says that the user has seen its result, and `isListed` that the start view links to it.
  */
@@ -75,11 +75,13 @@ function save() {
   for (const scan of scans.filter((scan) => scan.storedAt && (scan.taskId || !scan.isListed))) {
     deletePhoto(scan);
     scan.storedAt = null;
+    scan.secret = null;
   }
   const movable = scans.filter((scan) => storedForm(scan).photo);
   for (const scan of movable.sort((first, second) => second.photo.length - first.photo.length)) {
     if (writeScans(scans.map(storedForm))) return;
     scan.storedAt = Date.now();
+    scan.secret = randomId();
     writePhoto(scan);
   }
   if (!writeScans(scans.map(storedForm))) writeScans(scans.map((scan) => ({ ...storedForm(scan), thumbnail: null })));

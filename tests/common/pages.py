@@ -40,17 +40,16 @@ _SLOW_BYTES_PER_SECOND = 50
 _SCAN_MS = 60_000
 _ANSWERING = re.compile("^(66|100)$")
 """The progress values from the answer step onwards."""
-_READ_STORAGE = """async () => {
+_READ_DATABASES = """async () => {
     const result = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
-    const stored = [localStorage, sessionStorage, history.state];
+    const stored = [];
     for (const { name } of await indexedDB.databases()) {
         const database = await result(indexedDB.open(name));
         for (const store of database.objectStoreNames) {
-            const values = await result(database.transaction(store).objectStore(store).getAll());
-            stored.push(values.map((value) => value.slice(0, 100)));
+            stored.push(...(await result(database.transaction(store).objectStore(store).getAll())));
         }
     }
-    return JSON.stringify(stored);
+    return Promise.all(stored.map((value) => new Blob([value]).slice(0, 100).text()));
 }"""
 
 # On two busy cores, resizing a photo can exceed Playwright's default timeout of five seconds.
@@ -171,8 +170,12 @@ class ScanPage:
         return self.tab.request.get(f"{self.address}/task/{scan}/status").json()
 
     def read_storage(self) -> str:
-        """Returns all that the page has stored, after its pending writes. Photos in IndexedDB are truncated."""
-        return self.tab.evaluate(_READ_STORAGE)
+        """Returns all that the page has stored outside IndexedDB."""
+        return self.tab.evaluate("JSON.stringify([localStorage, sessionStorage, history.state])")
+
+    def read_large_photos(self) -> list[str]:
+        """Returns the first bytes of each value in IndexedDB as text, after the pending transactions."""
+        return self.tab.evaluate(_READ_DATABASES)
 
     def choose(self, photo: Path) -> None:
         self.tab.set_input_files("#photo", photo)

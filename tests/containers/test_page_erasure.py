@@ -8,7 +8,7 @@ import pytest
 from playwright.sync_api import Route, expect
 
 from tests.common.accessibility import assert_accessible
-from tests.common.clients import Scans
+from tests.common.clients import Scans, wait_for
 from tests.common.pages import ME, SUBMIT, FailingRoute, ScanPage, write_large_heic
 
 pytestmark = pytest.mark.usefixtures("model")
@@ -171,10 +171,11 @@ def test_erasure_deletes_a_large_unsent_photo(page: ScanPage, photo: Path, tmp_p
     page.tab.route(SUBMIT, lambda route: route.abort())
     page.ask(write_large_heic(photo, tmp_path))
     page.expect_failure("연결할 수 없어요")
-    assert ";base64," in page.read_storage()
+    wait_for("the large photo is stored", page.read_large_photos)
     page.find("#me-title").tap()
     erase(page)
     assert find_traces(page) == []
+    assert page.read_large_photos() == []
 
 
 @pytest.mark.long

@@ -11,7 +11,7 @@ import pytest
 from playwright.sync_api import Route, expect
 
 from tests.common.accessibility import assert_accessible
-from tests.common.clients import Scans
+from tests.common.clients import Scans, wait_for
 from tests.common.pages import SUBMIT, FailingRoute, ScanPage, write_large_heic
 
 pytestmark = pytest.mark.usefixtures("model")
@@ -178,14 +178,40 @@ def test_reload_keeps_a_large_photo_and_the_other_unsent_ones(page: ScanPage, ph
     page.tab.go_back()
     page.ask(write_large_heic(photo, tmp_path))
     page.expect_failure("연결할 수 없어요")
-    page.read_storage()
+    wait_for("the large photo is stored", page.read_large_photos)
     page.tab.unroute(SUBMIT)
     page.reload()
     page.expect_answer()
     page.find("#again").tap()
     page.find(RECENT).filter(has_text="다 보내지 못했어요").tap()
     page.expect_answer()
-    assert "data:image/hei" not in page.read_storage(), "an accepted photo is stored"
+    assert page.read_large_photos() == [], "an accepted photo is stored"
+
+
+def test_closed_tab_leaves_no_readable_photo(page: ScanPage, photo: Path, tmp_path: Path) -> None:
+    page.tab.route(SUBMIT, lambda route: route.abort())
+    page.ask(write_large_heic(photo, tmp_path))
+    wait_for("the large photo is stored", page.read_large_photos)
+    secret = page.tab.evaluate("JSON.parse(sessionStorage.getItem('eco2.scan'))[0].secret")
+    page.tab.close()
+    later = ScanPage(page.context.new_page(), page.address)
+    later.open()
+    [stored] = later.read_large_photos()
+    assert ";base64," not in stored
+    assert secret not in stored + later.read_storage()
+
+
+@pytest.mark.long
+def test_browser_that_cannot_encrypt_stores_no_large_photo(page: ScanPage, photo: Path, tmp_path: Path) -> None:
+    page.tab.add_init_script("delete Crypto.prototype.subtle")
+    page.reload()
+    page.tab.route(SUBMIT, lambda route: route.abort())
+    page.ask(write_large_heic(photo, tmp_path))
+    page.expect_failure("연결할 수 없어요")
+    assert page.read_large_photos() == []
+    page.reload()
+    page.expect_failure("사진을 보내다가 멈췄어요")
+    assert page.errors == []
 
 
 @pytest.mark.long
