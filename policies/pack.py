@@ -20,7 +20,7 @@ from .registry import RULES
 from .resources import Resource, Stack
 from .rule import EXEMPTIONS, Rule, is_named
 from .rules.queues import enforce_queue_style
-from .stack_settings import ALL, OBSOLETE, has_only_defaults, setting_errors
+from .stack_settings import ALL, has_only_defaults, setting_errors
 from .topology.specs import DEFAULTS, locate
 
 NAME = "eco2"
@@ -57,8 +57,6 @@ class Analyzer(analyzer_pb2_grpc.AnalyzerServicer):
 
     def GetAnalyzerInfo(self, request: Any, context: Any) -> Any:
         info = protocol.AnalyzerInfo(name=NAME, supportsConfig=True)
-        # The engine rejects an entry without a level before `Configure` can say how to fix it.
-        info.initialConfig[OBSOLETE].enforcementLevel = protocol.DISABLED
         for rule in self._rules:
             policy = info.policies.add(
                 name=rule.name,

@@ -24,8 +24,6 @@ SHIPPED_FILES = {
 LEVEL = "enforcementLevel"
 ALL = "all"
 """The entry with which Pulumi sets the level of every rule."""
-OBSOLETE = "enforce-edition"
-"""An entry that ``eco2 init --update`` removes."""
 
 
 def load_settings(name: str) -> Mapping[str, Mapping[str, Any]]:
@@ -51,10 +49,6 @@ def setting_errors(rules: Iterable[Rule], settings: Mapping[str, Mapping[str, An
     """Yields an error for each unknown name, and each exemption without a reason. The engine checks the types."""
     allowed = {ALL: [LEVEL]} | {rule.name: [LEVEL, *rule.schema] for rule in rules}
     for name, given in sorted(settings.items()):
-        if name == OBSOLETE:
-            if given:
-                yield f"{name} is no longer a rule. Run `eco2 init --update`, or remove it from policies/<stack>.json."
-            continue
         if name not in allowed:
             closest = get_close_matches(name, allowed, cutoff=0)[0]
             yield f"Unknown rule {name!r}. The closest name is {closest!r}."

@@ -8,7 +8,6 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from http import HTTPStatus
 
 import httpx
 
@@ -117,8 +116,6 @@ def _ask_launcher(cluster: ClusterClient, pod: Object, port: int) -> _Report:
     try:
         with forward_pod_port(cluster, pod, port) as address:
             response = httpx.get(f"http://{address}/warnings", timeout=_ANSWER_SECONDS, trust_env=False)
-        if response.status_code == HTTPStatus.NOT_FOUND:
-            return _Report(gap="Its launcher is from an older release of Eco², which only logs them.")
         answer = response.raise_for_status().json()
     except (ClusterError, httpx.HTTPError, ValueError) as error:
         return _Report(gap=quote_message(str(error) or type(error).__name__))

@@ -5,7 +5,6 @@ import re
 import shutil
 import sys
 from collections.abc import Mapping
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +14,7 @@ from eco2._base.console import say
 from eco2._base.errors import CliError
 from eco2._base.paths import EXAMPLES, Checkout
 from eco2._base.text import read_ignore_file, read_text
-from eco2._project import imports, own_app, policy_packs, requirements, workflow
+from eco2._project import imports, own_app, requirements, workflow
 from eco2._project.build_context import find_ignore_file
 from eco2._project.private_files import GIT_IGNORED, PRIVATE_FILES
 from eco2._project.requirements import PACK
@@ -28,10 +27,6 @@ IMAGE = "image"
 
 _DOCKERFILE = "Dockerfile"
 _LIBRARY_POLICIES = {"dev.json": "library.json", "prod.json": "library-prod.json"}
-_OBSOLETE_SETTING = re.compile(rb"(?m)^( +)eco2:refuseDataLoss:.*\n?(?:\1 +\S.*\n?)*")
-"""``init`` of 0.10.0 has written this setting into Pulumi.yaml."""
-_OBSOLETE_RULE = "enforce-edition"
-"""``init`` of 0.10.0 has written this rule into the policy files."""
 _NOT_IN_IMAGE = (".github", ".lab", "Pulumi.yaml", "policies", "stacks")
 """A change to the deployment files must not build a new image."""
 
@@ -55,46 +50,9 @@ def update_project(checkout: Checkout, folder: Path) -> list[Path]:
         read_text(folder / name)
     RequirementsFile(requirements.get_requirements_path(folder))
     _check_ignore_files(folder, has_image=(folder / _DOCKERFILE).is_file())
-    program = read_text(requirements.get_requirements_path(folder).with_name("__main__.py"), errors="replace")
-    files = _pin_wheel(folder, Wheel.from_package(checkout), aws="settings.load(" in program)
+    files = _pin_wheel(folder, Wheel.from_package(checkout))
     _add_lines(folder / ".gitignore", *GIT_IGNORED)
-    files += _prefix_imports(checkout, folder)
-    files += _remove_obsolete_setting(folder / "Pulumi.yaml")
-    files += _remove_obsolete_rule(folder)
-    return list(dict.fromkeys(files))
-
-
-def _remove_obsolete_setting(file: Path) -> list[Path]:
-    content, count = _OBSOLETE_SETTING.subn(b"", file.read_bytes())
-    if not count:
-        return []
-    file.write_bytes(content)
-    return [Path(file.name)]
-
-
-def _remove_obsolete_rule(folder: Path) -> list[Path]:
-    changed = []
-    for file in sorted(folder.glob("policies/*.json")):
-        # An invalid file must not stop the update. A preview reports it.
-        with suppress(CliError):
-            rules = policy_packs.read_configuration(file)
-            if rules.pop(_OBSOLETE_RULE, None) is not None:
-                policy_packs.write_configuration(file, rules)
-                changed.append(file.relative_to(folder))
-    return changed
-
-
-def _prefix_imports(checkout: Checkout, folder: Path) -> list[Path]:
-    """Edit the files of the program and the policy pack, and return those that have changed."""
-    folders = (requirements.get_requirements_path(folder).parent, folder / "policies")
-    own_files = [file.relative_to(folder) for file in imports.list_python_files(folder)]
-    changed = []
-    for file in sorted({file for parent in folders for file in imports.list_python_files(parent) if file.is_file()}):
-        code = file.read_bytes()
-        if (edited := imports.add_prefix(code, checkout.root, own_files)) != code:
-            file.write_bytes(edited)
-            changed.append(file.relative_to(folder))
-    return changed
+    return files
 
 
 def create_project(checkout: Checkout, destination: Path, example: str, name: str = "", app: str = "") -> list[Path]:
@@ -158,7 +116,7 @@ def image_key(folder: Path) -> str:
     return key if {IMAGE, key} & set(project.get("config") or {}) else ""
 
 
-def _pin_wheel(folder: Path, wheel: Wheel, *, aws: bool) -> list[Path]:
+def _pin_wheel(folder: Path, wheel: Wheel, *, aws: bool = False) -> list[Path]:
     """Pin the wheel and have Git track it even if a parent folder ignores wheels. Git and Docker ignore the venv."""
     files = requirements.pin_requirements(folder, wheel, aws=aws)
     _add_lines(folder / ".gitignore", ".venv/", "!eco2_async-*.whl")

@@ -59,7 +59,7 @@ def pin_requirements(folder: Path, wheel: Wheel, *, aws: bool) -> list[Path]:
     """Make the project require this wheel, and return the written files. Raises ``CliError``.
 
     A new file pins the installed versions of Pulumi's SDKs. An existing file keeps all other requirements, and its
-    changes are reported on stderr. ``aws`` applies only to a project that has no wheel yet.
+    changes are reported on stderr. ``aws`` applies only to a new file.
     """
     file = get_requirements_path(folder)
     # Not the project's root, where an application may have an environment of its own.
@@ -72,7 +72,7 @@ def pin_requirements(folder: Path, wheel: Wheel, *, aws: bool) -> list[Path]:
     content = RequirementsFile(file)
     written = wheel.write(file.parent)
     if content.text:
-        notes = [*_update_requirements(content, written, aws=aws), *_find_conflicts(content, wheel)]
+        notes = [*_replace_wheel(content, written), *_find_conflicts(content, wheel)]
     else:
         sdks = (_pin_sdk(name, wheel) for name in ((*_SDKS, _AWS) if aws else _SDKS))
         content.text = _HEADER + "\n".join([f"./{written.name}", *sdks, ""])
@@ -82,20 +82,15 @@ def pin_requirements(folder: Path, wheel: Wheel, *, aws: bool) -> list[Path]:
     return [*declared, file, written]
 
 
-def _update_requirements(content: RequirementsFile, wheel: Path, *, aws: bool) -> list[str]:
-    """Replace the previous wheel, and return a sentence about each change."""
-    notes = []
+def _replace_wheel(content: RequirementsFile, wheel: Path) -> list[str]:
+    """Replace the previous wheel, and return a sentence about the change, if there is one."""
     previous = _WHEEL.search(content.text)
     content.require_wheel(wheel)
-    if not previous or previous[1] != wheel.name:
-        notes.append(f"Eco² now comes from ./{wheel.name}.")
-        if previous:
-            wheel.with_name(previous[1]).unlink(missing_ok=True)
-    if aws and not previous and not any(content.find(_AWS)):
-        # It gets no version, because an included file may have one.
-        content.append(_AWS)
-        notes.append(f"Added {_AWS}, which the wheel does not install. Remove it if no stack runs on AWS.")
-    return notes
+    if previous and previous[1] == wheel.name:
+        return []
+    if previous:
+        wheel.with_name(previous[1]).unlink(missing_ok=True)
+    return [f"Eco² now comes from ./{wheel.name}."]
 
 
 def _find_conflicts(content: RequirementsFile, wheel: Wheel) -> Iterator[str]:
@@ -104,8 +99,6 @@ def _find_conflicts(content: RequirementsFile, wheel: Wheel) -> Iterator[str]:
         for own in content.find(needed.name):
             if (not own.marker or own.marker.evaluate()) and not ranges_overlap(own.specifier, needed.specifier):
                 yield f"Change {own.name}{own.specifier} before you install, because Eco² needs {needed}."
-    if any(content.find("pulumi-policy")):
-        yield "Eco² does not need pulumi-policy, which restricts protobuf. Remove it unless your own policies use it."
 
 
 def _pin_sdk(name: str, wheel: Wheel) -> str:

@@ -86,10 +86,6 @@ def test_misspelt_rule_and_setting_fail_the_preview(failed_preview: Preview) -> 
     assert "Unknown setting 'close' of cover-workloads" in output
 
 
-def test_obsolete_rule_names_the_update_command(failed_preview: Preview) -> None:
-    assert "eco2 init --update" in failed_preview({"enforce-edition": {"edition": 6}})
-
-
 def test_routing_file_runs_only_its_rules_and_those_with_an_exemption(failed_preview: Preview) -> None:
     routing = json.loads((ROOT / "policies" / "routing.json").read_text())
     output = failed_preview(routing | {"forbid-privileges": {"exempt": {"Deployment tools/exempt": "For devices."}}})

@@ -225,9 +225,8 @@ class TrialScan:
         return last.partition(REFUSES)[2]
 
     def _find_logged_error(self, task_id: str, worker: str = "scan-worker") -> str:
-        # Workers log the first eight characters of the ID. Images of version 0.10.0 or earlier log all of it.
-        logged_ids = (task_id[:8], task_id)
-        scan_entries = (entry for entry in self._read_worker_log(worker) if entry.get("task_id") in logged_ids)
+        # Workers log the first eight characters of the ID.
+        scan_entries = (entry for entry in self._read_worker_log(worker) if entry.get("task_id") == task_id[:8])
         return next((entry["message"] for entry in scan_entries if entry.get("level") in ("WARNING", "ERROR")), "")
 
     def _read_worker_log(self, worker: str) -> list[Object]:

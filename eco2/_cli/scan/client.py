@@ -160,7 +160,7 @@ class Client:
 
     @cached_property
     def _scan_seconds(self) -> float:
-        """How long a scan may take with this deployment. Older releases do not publish their model timeout."""
+        """How long a scan may take with this deployment."""
         with (
             suppress(OSError, HTTPException),
             self._build_opener().open(f"{self.url}/features", timeout=_ANSWER_SECONDS) as response,

@@ -56,7 +56,7 @@ def format_progress(status: Status, language: str) -> str:
 
 
 def format_answer(photo: str, result: Mapping[str, Any], language: str) -> str:
-    """Returns the result as paragraphs. The API of an earlier release sends fewer fields, and only Korean."""
+    """Returns the result as paragraphs."""
     paragraphs = ("\n".join(lines) for lines in _format_paragraphs(photo, result, _WORDS[language]))
     return "\n\n".join(filter(None, paragraphs))
 

@@ -24,10 +24,6 @@ _PROJECT = "eco2"
 """In a project of this name, the program's own settings share Eco²'s namespace."""
 _PREFIX = f"{_PROJECT}:"
 _WRITTEN_BY_COMMANDS = (ROLLED_BACK_TO, ROLLED_BACK_AT, REPLACED_IMAGES)
-_REMOVED = {
-    "redisWaitAof": "Redis now always syncs each write to disk",
-    "refuseDataLoss": "`eco2 deploy` now always refuses data loss",
-}
 _ARGUMENTS = {
     "backup|awsBackups": "pass backups=Backups(...) to PostgreSQL",
     "restore": "pass restore=Restore(...) to PostgreSQL",
@@ -80,10 +76,7 @@ def list_unread_settings(
         if name == key or name in read_names:
             continue
         removal = _describe_removal(name, stack, is_in_project=key not in chosen and bool({key, name} & {*in_project}))
-        # The default in a release's copy of Pulumi.yaml is no choice of the user.
-        if name in _REMOVED and (key in chosen or name not in own_declarations):
-            errors[name] = f"{key} is no longer a setting: {_REMOVED[name]}. {removal}"
-        elif name not in declarations():
+        if name not in declarations():
             if name not in own_declarations:
                 errors[name] = f"{key} is not a setting.{suggest_setting(name)} {removal}"
         elif str(values.get(key)).lower() not in _NO_REQUEST:
@@ -98,8 +91,6 @@ def list_unread_settings(
 def _describe_removal(name: str, stack: str, *, is_in_project: bool) -> str:
     if not is_in_project:
         return f"To remove it, run: pulumi config rm --stack {shlex.quote(stack)} {_PREFIX}{name}"
-    if name == "refuseDataLoss":
-        return "To remove it from Pulumi.yaml, run: eco2 init --update"
     return "Remove it from Pulumi.yaml."
 
 

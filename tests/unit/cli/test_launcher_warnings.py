@@ -24,10 +24,10 @@ VARIABLES = [{"name": "ECO2_PROBES_PORT", "value": "9001"}, {"name": "ECO2_LONGE
 
 
 class App(LocalServer):
-    """Two workers. Every launcher serves ``answer``, or 404 if that is None."""
+    """Two workers. Every launcher serves ``answer``."""
 
     def __init__(self) -> None:
-        self.answer: Object | None = {"warnings": [], "unroutable": {}}
+        self.answer: Object = {"warnings": [], "unroutable": {}}
         self.objects: list[Object] = []
         self.pods = [self.add_version(name, 2) for name in ("mail", "reports")]
         self.cluster = Mock(fetch=Mock(return_value=self.objects), run=Mock(return_value=""))
@@ -36,7 +36,7 @@ class App(LocalServer):
 
         class Handler(BaseHTTPRequestHandler):
             def do_GET(self) -> None:
-                self.send_response_only(200 if app.answer else 404)
+                self.send_response_only(200)
                 self.end_headers()
                 self.wfile.write(json.dumps(app.answer).encode())
 
@@ -93,12 +93,12 @@ def test_unroutable_task_fails_the_release(app, capsys) -> None:
     assert "shop.task4 and 2 more. No Worker consumes 'old'." in line
 
 
-def test_older_launcher_is_read_from_the_start_of_its_log(app, capsys) -> None:
-    app.answer = None
+def test_unreachable_launcher_is_read_from_the_start_of_its_log(app, capsys) -> None:
+    app.forward.side_effect = Forbidden("It is forbidden.")
     app.cluster.run.return_value = f'[12:00: WARNING/MainProcess] {ROUTE}\n{{"message": "{ROUTE}", "level": 30}}\n'
     warnings = read_warnings(app, capsys)
     assert warnings.count(f"{ROUTE}\n") == 1
-    assert "older release" in warnings
+    assert "could not all be read" in warnings
     assert "--limit-bytes=262144" in app.cluster.run.call_args.args
 
 

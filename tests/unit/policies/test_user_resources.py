@@ -162,11 +162,10 @@ def test_exemption_without_a_resource_gets_a_notice() -> None:
         ({"require-probe": {}}, "The closest name is 'require-probes'."),
         ({"limit-image-registries": {"onw": []}}, "Unknown setting 'onw' of limit-image-registries"),
         ({"require-probes": {"exempt": {"Deployment shop/web": " "}}}, "needs a reason"),
-        ({"enforce-edition": {"edition": 6}}, "Run `eco2 init --update`"),
     ],
 )
 def test_invalid_settings_are_named(settings: dict[str, Any], expected: str) -> None:
-    [error] = setting_errors(RULES, {"all": {}, "enforce-edition": {}, **settings})
+    [error] = setting_errors(RULES, {"all": {}, **settings})
     assert expected in error
 
 

@@ -68,7 +68,7 @@ def run_update(folder):
     return subprocess.run(command, cwd=CHECKOUT.root, capture_output=True, text=True, check=False)
 
 
-@pytest.mark.parametrize("name", ["Pulumi.yaml", PACK, "stacks/__main__.py", ".gitignore", ".dockerignore"])
+@pytest.mark.parametrize("name", ["Pulumi.yaml", PACK, ".gitignore", ".dockerignore"])
 def test_update_refuses_utf16_and_writes_nothing(project, name):
     save_on_windows(project / name, "utf-16")
     before = read_files(project)

@@ -130,12 +130,11 @@ def test_update_replaces_other_sources_of_the_package(tmp_path: Path, line: str,
 
 
 def test_update_reports_additions_and_conflicts(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    content, wheel = update(tmp_path, b"pulumi==3.100.0\r\npulumi-policy==1.21.0")
-    assert content.decode() == f"pulumi==3.100.0\r\npulumi-policy==1.21.0\r\n./{wheel.name}\r\npulumi-aws\r\n"
-    _, added, conflict, unused = capsys.readouterr().err.splitlines()
-    assert "Added pulumi-aws" in added
+    content, wheel = update(tmp_path, b"pulumi==3.100.0\r\nrequests")
+    assert content.decode() == f"pulumi==3.100.0\r\nrequests\r\n./{wheel.name}\r\n"
+    added, conflict = capsys.readouterr().err.splitlines()
+    assert wheel.name in added
     assert "Change pulumi==3.100.0 before you install, because Eco² needs pulumi<4,>=3.196" in conflict
-    assert "does not need pulumi-policy" in unused
 
 
 @settings(derandomize=True, deadline=None)
@@ -147,7 +146,7 @@ def test_wheel_is_added_once_after_any_other_lines(lines: list[str]) -> None:
     content.require_wheel(wheel)
     content.require_wheel(wheel)
     assert content.text.removeprefix(before).strip() == f"./{wheel}"
-    assert not list(content.find("pulumi-policy"))
+    assert not list(content.find("boto3"))
 
 
 @pytest.mark.parametrize(
@@ -162,14 +161,12 @@ def test_ranges_overlap_if_a_version_fits_both(ranges: list[str], expected: bool
     assert found == dict.fromkeys(ranges, expected)
 
 
-@pytest.mark.parametrize("example", ["stack", "celery"])
-def test_update_declares_environment_idempotently(tmp_path: Path, example: str) -> None:
-    project.create_project(HERE, tmp_path, example)
+def test_update_declares_environment_idempotently(tmp_path: Path) -> None:
+    project.create_project(HERE, tmp_path, "celery")
     (tmp_path / "Pulumi.yaml").write_bytes(b"# ours\r\nname: shop\r\nruntime: python  # bare\r\nmain: stacks\r\n")
     project.update_project(HERE, tmp_path)
     assert (tmp_path / "Pulumi.yaml").read_text().startswith("# ours\n")
     assert requirements.find_outdated_environment(tmp_path) == tmp_path / "stacks" / ".venv"
-    assert (AWS in required(tmp_path)) == (example == "stack")
     before = {file: file.read_bytes() for file in tmp_path.rglob("*") if file.is_file()}
     project.update_project(HERE, tmp_path)
     assert {file: file.read_bytes() for file in tmp_path.rglob("*") if file.is_file()} == before

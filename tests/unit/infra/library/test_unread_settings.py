@@ -36,7 +36,6 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
         ("teamName", r"is not a setting\. To remove"),
         ("backupUrl", r"has no effect.*backups=Backups"),
         ("rabbitmqReplicas", r"has no effect.*arguments of RabbitMQ"),
-        ("redisWaitAof", "is no longer a setting"),
     ],
 )
 def test_unread_setting_is_refused(run: Run, name: str, message: str) -> None:
@@ -44,9 +43,9 @@ def test_unread_setting_is_refused(run: Run, name: str, message: str) -> None:
         run(**{name: "3"})
 
 
-def test_setting_of_an_earlier_init_names_the_update_command(run: Run) -> None:
-    with pytest.raises(SettingsError, match="eco2 init --update"):
-        run(declared={"eco2:refuseDataLoss": {"value": "true"}})
+def test_unread_setting_of_the_project_is_refused(run: Run) -> None:
+    with pytest.raises(SettingsError, match=r"eco2:teamName is not a setting\. Remove it from Pulumi\.yaml"):
+        run(declared={"eco2:teamName": {"value": "blue"}})
 
 
 def test_program_can_read_any_setting_itself(run: Run) -> None:
