@@ -113,7 +113,7 @@ def _parse_arguments(argv: Sequence[str]) -> argparse.Namespace:
     arguments, unknown = top.parse_known_args(argv)
     if unknown:
         hint = ". Put -- before the command, as in: eco2 exec -- ls -la" if name == "exec" else ""
-        top.error(f"unrecognized arguments: {' '.join(unknown)}{hint}")
+        commands.get(name, top).error(f"unrecognized arguments: {' '.join(unknown)}{hint}")
     return arguments
 
 

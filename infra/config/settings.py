@@ -74,7 +74,7 @@ class RedisSettings(Component, redis.RedisSettings):
                 f"redisStorage ({self.storage}) must be at least {redis.VOLUME_FACTOR} times redisMaxMemory "
                 f"({self.max_memory}), or Redis cannot rewrite its files. Raise redisStorage to "
                 f"{redis.format_min_storage(held)} if its StorageClass allows volume expansion, or lower "
-                f"redisMaxMemory to {fitting}Mi. Both keep the volumes."
+                f"redisMaxMemory to {fitting}Mi if Redis holds less data than that. Both keep the volumes."
             )
 
 

@@ -186,11 +186,17 @@ class Questions:
             )
         if not (issuer := plan.stack.get("authIssuer")):
             return
+        has_keys = plan.stack.has_setting("authJwksUri") or plan.stack.has_setting("authJwks")
+        if issuer == options.issuer and "://" not in issuer and not has_keys:
+            raise CliError(
+                f"--issuer takes a URL or `{NONE}` (got {issuer!r}). If your tokens' `iss` is not a URL, also pass "
+                "--jwks-uri or --jwks-file."
+            )
         if not plan.stack.has_setting("authAudience") and (
             name := self._prompter.ask_text("What is the tokens' audience (`aud` claim)?", "--audience")
         ):
             plan.choose_setting("authAudience", name, "--audience")
-        if not plan.stack.has_setting("authJwksUri") and not plan.stack.has_setting("authJwks"):
+        if not has_keys:
             question = f"The keys of {issuer} could not be discovered. What is its JWKS URL?"
             if address := discover_jwks_url(issuer) or self._prompter.ask_text(question, "--jwks-uri or --jwks-file"):
                 plan.choose_setting("authJwksUri", address, "--jwks-uri")

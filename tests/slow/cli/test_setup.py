@@ -169,6 +169,7 @@ def test_failed_write_restores_stack_file(user: User, pulumi: Any) -> None:
         ("--image logLevel=a:1", "is not an image"),
         ("--app-image eco2-app:latest", "a tag other than latest"),
         ("--model-url https://model.example", "need an external model"),
+        ("--issuer unknown", "--issuer takes a URL or `none`"),
         ("--registry https://registry.example", "is not a valid registry"),
     ],
 )

@@ -66,6 +66,12 @@ def test_subcommand_without_its_parent_is_refused_with_a_hint(
     assert f" {meant}`?" in capsys.readouterr().err
 
 
+def test_unknown_option_is_refused_with_the_options_of_its_command(capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        main(["render", "--out=objects", "--unknown"])
+    assert re.search(r"(?s)--config-file.*unrecognized arguments: --unknown", capsys.readouterr().err)
+
+
 @pytest.mark.parametrize("words", ["doctor", "preview", "dead-letters list"])
 def test_missing_environment_is_reported_in_one_line(words: str, tmp_path: Path) -> None:
     command = [sys.executable, "-S", "-m", "eco2", *words.split()]
