@@ -66,6 +66,7 @@ POSTGRES_FORMATS = {
 
 
 def read_upgrade_steps() -> str:
-    """Returns what the changelog says under "Before you upgrade" for the versions after the last release."""
+    """Returns what the changelog says under "Before you upgrade" and "Removed" since the last release."""
     unreleased = (ROOT / "CHANGELOG.md").read_text().partition(f"`{LAST_RELEASE}`")[0]
-    return unreleased.partition("### Before you upgrade")[2].partition("\n#")[0]
+    sections = unreleased.split("\n### ")
+    return "\n".join(section for section in sections if section.startswith(("Before you upgrade\n", "Removed\n")))

@@ -21,7 +21,7 @@ class Case(StrEnum):
     PACKAGE = "with the package"
     PROJECT = "in a project"
     CONTAINERS = "without a cluster"
-    DEFAULT_IMAGES = "unless you have chosen these images yourself"
+    DEFAULT_IMAGES = "unless you chose these images"
 
 
 IN_PROJECT = (Case.PACKAGE, Case.PROJECT)
@@ -38,11 +38,13 @@ class ReleasedTool(UvTool):
         """The shell command that puts this ``eco2`` first on PATH, and lets uv replace it."""
 
 
-def list_commands(cases: Collection[Case], **values: str) -> list[str]:
-    """Returns the commands for a user to whom these cases apply, with ``values`` for their placeholders.
-
-    They come from the newest list that has commands. Right after a release, this is the list of that release.
-    """
+def read_list() -> str:
+    """Returns the newest list that has commands. Right after a release, this is the list of that release."""
     sections = (ROOT / "CHANGELOG.md").read_text().split("### Before you upgrade")[1:]
-    printed = next(filter(None, (_COMMAND.findall(section.partition("\n#")[0]) for section in sections)))
+    return next(filter(_COMMAND.search, (section.partition("\n#")[0] for section in sections)))
+
+
+def list_commands(cases: Collection[Case], **values: str) -> list[str]:
+    """Returns the commands for a user to whom these cases apply, with ``values`` for their placeholders."""
+    printed = _COMMAND.findall(read_list())
     return [fill_placeholders(command, values) for command, case in printed if not case or Case(case) in cases]

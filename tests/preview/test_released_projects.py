@@ -20,7 +20,7 @@ from infra.library.engine.data_resources import holds_data
 from tests.common.package import build_wheel
 from tests.common.recording import ENCRYPTED
 from tests.common.stacks import IMAGES, ROOT, UNSET
-from tests.common.upgrade_steps import IN_PROJECT, ReleasedTool, list_commands
+from tests.common.upgrade_steps import IN_PROJECT, Case, ReleasedTool, list_commands
 from tests.preview.projects import POLICY_PACK
 
 pytestmark = pytest.mark.long
@@ -88,7 +88,8 @@ def check_upgrade(user: User, wheel: Path, *stacks: ReleasedStack) -> None:
     assert all(any(":Queue " in resource for resource in times) for times in before.values())
 
     for stack in stacks:
-        commands = list_commands(IN_PROJECT, STACK=stack.name, URL=str(wheel))
+        cases = IN_PROJECT if "eco2:redisImage" in stack.settings else (*IN_PROJECT, Case.DEFAULT_IMAGES)
+        commands = list_commands(cases, STACK=stack.name, URL=str(wheel))
         start = 0 if stack is stacks[0] else commands.index(f"pulumi stack select {stack.name}")
         outputs = [user.run(command) for command in commands[start:] if not command.startswith(NEEDS_CLUSTER)]
         assert any(POLICY_PACK in output for output in outputs), "the policy pack did not run"

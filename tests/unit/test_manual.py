@@ -3,7 +3,7 @@
 import re
 import subprocess
 
-from tests.common import manual
+from tests.common import manual, upgrade_steps
 from tests.common.clients import ROOT
 
 WITHOUT_CONTEXT = r"\bkubectl (?!--context |config )"
@@ -47,6 +47,13 @@ def test_kubectl_commands_have_the_context_that_their_page_defines() -> None:
 def test_django_tutorial_shows_the_program_that_eco2_init_writes() -> None:
     program = (ROOT / "examples" / "django" / "stacks" / "__main__.py").read_text().partition('"""\n\n')[2]
     assert f"```python\n{program}```" in (ROOT / "docs" / "tutorials" / "celery-app.md").read_text()
+
+
+def test_upgrade_steps_are_one_ordered_list_of_at_most_600_words() -> None:
+    steps = upgrade_steps.read_list()
+    assert len(steps.split()) <= 600
+    numbers = [int(number) for number in re.findall(r"(?m)^(\d+)\. ", steps)]
+    assert numbers == list(range(1, max(numbers) + 1))
 
 
 def test_commands_are_found_in_code_blocks_inside_lists() -> None:
