@@ -18,7 +18,7 @@ from unittest.mock import patch
 import pulumi
 from google.protobuf import json_format
 from pulumi.runtime.mocks import MockMonitor, MockResourceArgs, Mocks
-from pulumi.runtime.proto import resource_pb2, source_pb2
+from pulumi.runtime.proto import resource_pb2
 
 SPECIAL = "4dabf18193072939515e22adb298388d"
 SECRET = "1b47061264138c4ac30d75fd1eb44270"
@@ -218,8 +218,10 @@ def record(
             loop.run_until_complete(asyncio.sleep(0))
             raise
 
-    # Pulumi sends a stack trace with each resource. The tests do not use it, and it takes a third of the time.
-    with ThreadPoolExecutor(1) as engine, patch("pulumi.runtime.resource._get_stack_trace", source_pb2.StackTrace):
+    # Pulumi sends a stack trace with each resource, and spends much of its time on the frames' file URIs. The tests do
+    # not use them. With `create`, an SDK that lacks this private function only records more slowly.
+    skip_file_uris = patch("pulumi.runtime.resource._get_source_position_for_frame", lambda _: None, create=True)
+    with ThreadPoolExecutor(1) as engine, skip_file_uris:
         contextvars.Context().run(run)
     return recording
 

@@ -16,7 +16,6 @@ from typing import Any
 import eco2
 import pulumi
 from pulumi.runtime import resource
-from pulumi.runtime.proto import source_pb2
 from pulumi.runtime.settings import set_root_resource
 
 from infra.config import settings
@@ -357,7 +356,7 @@ def declare(number: int, is_changed: bool) -> None:
 
 def main(numbers: list[int], *, is_changed: bool) -> None:
     gc.disable()
-    # The stack trace of each resource would take a third of the time.
-    vars(resource)["_get_stack_trace"] = source_pb2.StackTrace
+    # The file URIs in each resource's stack trace would take much of the time.
+    vars(resource)["_get_source_position_for_frame"] = lambda _: None
     for number in numbers:
         contextvars.copy_context().run(declare, number, is_changed)
