@@ -1,4 +1,4 @@
-"""Tests that the table in docs/reference/versions.md matches the code."""
+"""Tests that the tables in docs/reference/versions.md match the code."""
 
 import re
 import tomllib
@@ -9,15 +9,17 @@ import yaml
 from app.api.version import VERSION
 from eco2._routing.versions import format_version
 from infra.library.engine.versions import OLDEST_PULUMI, RECOMMENDED_PULUMI
+from infra.library.kubernetes.default_manifests import NEWEST_TOPOLOGY_OPERATOR
 from infra.library.rabbitmq.versions import NEWEST_IMAGE, NEWEST_RELEASES, choose_image
 from lab.builder import debian
-from lab.builder.images import POSTGRES_PROGRAMS, RABBITMQ, SEAWEEDFS, TRAEFIK_PACKAGE
+from lab.builder.images import POSTGRES_PROGRAMS, RABBITMQ, SEAWEEDFS, TESTING_SERIES, TRAEFIK_PACKAGE
 from lab.builder.tools import required_version
 from lab.deploy.stack_file import ALERTMANAGER_VERSION, PLAIN_VALUES
 from tests.common.clients import ROOT
 from tests.common.releases import RELEASES
 
 CONFIG = yaml.safe_load((ROOT / "Pulumi.yaml").read_text())["config"]
+CHOSEN_BY_SETUP = {"rabbitmqImage": NEWEST_IMAGE, "topologyOperatorManifest": NEWEST_TOPOLOGY_OPERATOR}
 PLUGIN_RELEASES = {"v4.0.0-20260115033456-f47bc2d6f199": "4.25.0"}
 """Go identifies this module's commits by date instead of by release."""
 REDIS_OF_DEBIAN = {"trixie": "8.0"}
@@ -30,7 +32,7 @@ def find_version(pattern: str, file: str) -> str:
 
 
 def default_version(key: str) -> str:
-    default = NEWEST_IMAGE if key == "rabbitmqImage" else CONFIG[key]["default"]
+    default = CHOSEN_BY_SETUP.get(key, CONFIG[key]["default"])
     return str(re.findall(r"\d+(?:\.\d+)+", default)[0])
 
 
@@ -42,17 +44,27 @@ def jar_version(name: str) -> str:
     return find_version(rf" {name}-(\d+(?:\.\d+)+)\S*\.jar", "lab/kafka/jars.lock")
 
 
-def test_versions_table_matches_defaults_and_lab() -> None:
+def read_table(heading: str) -> dict[str, list[str]]:
+    """Returns the cells of each row in the first table below a heading, by the row's first cell."""
+    page = (ROOT / "docs" / "reference" / "versions.md").read_text()
+    table = page.split(f"## {heading}\n")[1].partition("---|\n")[2].partition("\n\n")[0]
+    rows = ([cell.strip() for cell in line.split("|")[1:-1]] for line in table.splitlines())
+    return {program: cells for program, *cells in rows}
+
+
+def test_table_of_deployed_programs_matches_defaults_and_lab() -> None:
+    topology = "github.com/rabbitmq/messaging-topology-operator"
+    next_topology = go_module_version(topology, "optional-tools/topology-operator-next")
     operators = "github.com/prometheus-operator/prometheus-operator"
     tested = {
-        "RabbitMQ": ("rabbitmqImage", RABBITMQ.version),
+        "RabbitMQ": ("rabbitmqImage", f"{RABBITMQ.version} and {TESTING_SERIES[0]}"),
         "RabbitMQ cluster operator": (
             "clusterOperatorManifest",
             go_module_version("github.com/rabbitmq/cluster-operator/v2"),
         ),
         "RabbitMQ topology operator": (
             "topologyOperatorManifest",
-            go_module_version("github.com/rabbitmq/messaging-topology-operator"),
+            f"{go_module_version(topology)} and {next_topology}",
         ),
         "Redis": ("redisImage", REDIS_OF_DEBIAN[debian.SUITE]),
         "PostgreSQL": ("postgresImage", POSTGRES_PROGRAMS.split("/")[-2]),
@@ -74,23 +86,24 @@ def test_versions_table_matches_defaults_and_lab() -> None:
         "Prometheus": ("prometheusImage", PLAIN_VALUES["prometheusVersion"]),
         "prometheus-operator": ("prometheusOperatorManifest", go_module_version(operators)),
     }
-    expected = {program: (default_version(key), version) for program, (key, version) in tested.items()} | {
-        "Pulumi's Kubernetes plugin": (
-            find_version(r"pulumi-kubernetes==(\S+)", "requirements.lock"),
-            PLUGIN_RELEASES["v" + go_module_version("github.com/pulumi/pulumi-kubernetes/provider/v4")],
-        ),
-        "Pulumi": ("", go_module_version("github.com/pulumi/pulumi/pkg/v3")),
-        "Kubernetes": ("", go_module_version("k8s.io/kubernetes")),
-        "KEDA": ("", go_module_version("github.com/kedacore/keda/v2", "optional-tools/keda")),
-        "metrics-server": ("", go_module_version("sigs.k8s.io/metrics-server", "optional-tools/metrics-server")),
-        "Traefik": ("", TRAEFIK_PACKAGE.version),
-        "Gateway API": ("", go_module_version("sigs.k8s.io/gateway-api", "optional-tools/gateway-api")),
-        "SeaweedFS, in place of S3": ("", SEAWEEDFS.version),
+    expected = {program: [default_version(key), version, f"`{key}`"] for program, (key, version) in tested.items()}
+    assert read_table("Programs that Eco² deploys") == expected
+
+
+def test_table_of_provided_programs_matches_lab() -> None:
+    plugin = go_module_version("github.com/pulumi/pulumi-kubernetes/provider/v4")
+    tested = {
+        "Pulumi": go_module_version("github.com/pulumi/pulumi/pkg/v3"),
+        "The Python package `pulumi-kubernetes`": find_version(r"pulumi-kubernetes==(\S+)", "requirements.lock"),
+        "Pulumi's Kubernetes plugin": PLUGIN_RELEASES[f"v{plugin}"],
+        "Kubernetes": go_module_version("k8s.io/kubernetes"),
+        "KEDA": go_module_version("github.com/kedacore/keda/v2", "optional-tools/keda"),
+        "metrics-server": go_module_version("sigs.k8s.io/metrics-server", "optional-tools/metrics-server"),
+        "Traefik": TRAEFIK_PACKAGE.version,
+        "Gateway API": go_module_version("sigs.k8s.io/gateway-api", "optional-tools/gateway-api"),
+        "SeaweedFS, in place of S3": SEAWEEDFS.version,
     }
-    page = (ROOT / "docs" / "reference" / "versions.md").read_text()
-    table = page.split("|---|---|---|---|\n")[1].partition("\n\n")[0]
-    rows = [[cell.strip() for cell in line.split("|")[1:]] for line in table.splitlines()]
-    assert {row[0]: (row[1], row[2]) for row in rows} == expected
+    assert read_table("Programs that you provide") == {program: [version] for program, version in tested.items()}
 
 
 @pytest.mark.parametrize("release", NEWEST_RELEASES.values(), ids=format_version)
