@@ -54,7 +54,7 @@ class BaseTask(Task):
             raise reason
         if not self.request.is_eager:
             self.signature_from_request(countdown=reason.seconds).apply_async()
-        # Celery formats the tracebacks of all causes and discards the text, which costs more than the rest of a wait.
+        # Celery formats the tracebacks of all causes and discards the text. That is a quarter of the cost of a wait.
         reason.__cause__ = reason.__context__ = None
         raise Ignore from reason.with_traceback(None)
 
