@@ -51,8 +51,9 @@ consumers.
 
 A crash or a lost connection also causes a redelivery. Classic queues have no delivery limit.
 
-A redelivery is immediate unless the queue has a `redelivery_delay`. Later messages overtake a delayed one. From RabbitMQ
-4.3 on, a nacked message waits one second by default. To turn that off, pass `policy={"delayed-retry-type": "disabled"}`.
+A redelivery is immediate unless the queue has a `redelivery_delay`. Later messages overtake a delayed one. From
+RabbitMQ 4.3 on, a nacked message waits one second by default. To turn that off, pass
+`policy={"delayed-retry-type": "disabled"}`.
 
 For a delay on RabbitMQ 4.2 or in a classic queue, set `retry_after`, and republish the message:
 
