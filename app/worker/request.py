@@ -103,7 +103,7 @@ class SettlingRequest(Request):
             self.reject(requeue=False)
 
     def _report_error(self, reason: str, exc_info: ExceptionInfo) -> None:
-        logger.error("dead-lettering a message of %s: %s\n%s", self.type, reason, exc_info.traceback)
+        logger.error("dead-lettering a message of %s (%.8s): %s\n%s", self.type, self.id, reason, exc_info.traceback)
         REJECTED.inc()
 
 

@@ -94,7 +94,10 @@ def test_workflow_keeps_a_queue_with_messages(project: Project, management: http
 
 def test_emptied_queue_is_deleted_with_its_helpers(project: Project, management: httpx.Client) -> None:
     project.run("eco2 dead-letters retry --queue invoices --yes")
-    assert len(management.post("/api/queues/shop/invoices/get", json=CONSUMPTION).json()) == 3
+    management.post("/api/queues/shop/invoices/get", json=REJECTION).raise_for_status()
+    wait_for("another dead letter", lambda: Broker(management, "shop").messages("dlq.invoices"))
+    project.run("eco2 dead-letters discard --queue invoices --yes")
+    assert len(management.post("/api/queues/shop/invoices/get", json=CONSUMPTION).json()) == 2
 
     output = project.run(AS_WORKFLOW)
 

@@ -82,6 +82,7 @@ EXEMPT = {
     r"kubectl -n events |eco2 logs --stack STACK (events-worker|outbox)": (
         "only a stack with Kafka has these; test_kafka.py runs them"
     ),
+    r"kubectl -n scan exec \S+ -- celery -A app call app\.tasks\.send_report ": "it needs the reader's own task",
     r"kubectl -n shop ": "it needs an example's stack; test_example*.py run these, but forward another port",
     r"kubectl -n (billing|mq) |eco2 logs --stack dev invoicer$|pulumi stack output diagram$": (
         "test_example_queues.py or test_vhost_changes.py runs it"

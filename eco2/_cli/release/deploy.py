@@ -24,8 +24,8 @@ from eco2._project import policy_packs
 from infra.library.engine.rollback import ROLLED_BACK_AT, ROLLED_BACK_TO
 
 _EMPTY_THE_QUEUES = (
-    "Empty the queues and deploy again. To accept the loss, run the workflow manually with its box ticked, or pass "
-    "--allow-data-loss without --require-empty-queues."
+    "Empty the queues and deploy again. To accept the loss, pass --allow-data-loss without --require-empty-queues. "
+    "On GitHub, run the workflow manually, and tick the box that allows data loss."
 )
 
 

@@ -309,12 +309,12 @@ def test_unexpected_error_rejects_message_and_worker_survives(celery, broker, ca
     def fail(self):
         return FAULTS[fault](self)
 
-    (fail.s() | tasks.reward_grant.s()).delay()
+    (fail.s().set(task_id="0123456789") | tasks.reward_grant.s()).delay()
     before = metric("scan_messages_buried_total")
     assert (work(celery, broker.sent.pop().delivered()), broker.sent) == ("rejected", [])
     assert metric("scan_messages_buried_total") == before + 1
     assert metric("scan_tasks_in_flight", task=fail.name) == 0
-    assert f"dead-lettering a message of {fail.name}" in caplog.text
+    assert f"dead-lettering a message of {fail.name} (01234567)" in caplog.text
 
 
 @pytest.mark.parametrize(
