@@ -1,4 +1,4 @@
-"""INSERTs that take all their rows in one JSON parameter. This is several times faster than parameters per row."""
+"""INSERTs that take all their rows in one JSON parameter, so that one compiled statement serves every batch."""
 
 import json
 from collections.abc import Mapping, Sequence
