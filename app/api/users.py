@@ -3,6 +3,7 @@
 import asyncio
 import time
 from collections.abc import Awaitable
+from datetime import datetime
 from typing import Any
 
 import grpc
@@ -37,9 +38,11 @@ class UsersClient:
         )
         return response
 
-    async def erase_user(self, user_id: str) -> None:
+    async def erase_user(self, user_id: str, last_completed_at: datetime | None) -> None:
         """Erases a user in PostgreSQL. Raises ``grpc.aio.AioRpcError`` on failure or timeout."""
         request = character_pb2.EraseUserRequest(user_id=user_id)
+        if last_completed_at:
+            request.last_completed_at.FromDatetime(last_completed_at)
         await self._call_service(self._stub.EraseUser(request, timeout=_ERASURE_SECONDS))
 
     async def _call_service(self, call: Awaitable[Any]) -> Any:

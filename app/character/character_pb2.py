@@ -25,15 +25,15 @@ _sym_db = _symbol_database.Default()
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1d\x61pp/character/character.proto\x12\x11\x65\x63o2.character.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xcc\x01\n\x12GrantRewardRequest\x12\x0f\n\x07user_id\x18\x01 \x01(\t\x12\x0f\n\x07task_id\x18\x02 \x01(\t\x12\x39\n\x0e\x63lassification\x18\x03 \x01(\x0b\x32!.eco2.character.v1.Classification\x12\x11\n\thas_rules\x18\x04 \x01(\x08\x12\x14\n\x0cinsufficient\x18\x05 \x01(\x08\x12\x30\n\x0c\x63ompleted_at\x18\x06 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"\x8a\x01\n\x0e\x43lassification\x12\x16\n\x0emajor_category\x18\x01 \x01(\t\x12\x1c\n\x0fmiddle_category\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\x1b\n\x0eminor_category\x18\x03 \x01(\tH\x01\x88\x01\x01\x42\x12\n\x10_middle_categoryB\x11\n\x0f_minor_category\"\xc2\x01\n\x13GrantRewardResponse\x12/\n\x06status\x18\x01 \x01(\x0e\x32\x1f.eco2.character.v1.RewardStatus\x12/\n\tcharacter\x18\x02 \x01(\x0b\x32\x1c.eco2.character.v1.Character\x12\x19\n\x11\x63\x61talogue_version\x18\x03 \x01(\x03\x12.\n\ndecided_at\x18\x04 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"\x14\n\x12RecordScanResponse\"!\n\x0eGetUserRequest\x12\x0f\n\x07user_id\x18\x01 \x01(\t\"\xa9\x01\n\x0fGetUserResponse\x12/\n\x05scans\x18\x01 \x03(\x0b\x32 .eco2.character.v1.CategoryScans\x12\x35\n\ncharacters\x18\x02 \x03(\x0b\x32!.eco2.character.v1.OwnedCharacter\x12.\n\nlast_visit\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"#\n\x10\x45raseUserRequest\x12\x0f\n\x07user_id\x18\x01 \x01(\t\"\x13\n\x11\x45raseUserResponse\"h\n\rCategoryScans\x12\x16\n\x0emajor_category\x18\x01 \x01(\t\x12\x1c\n\x0fmiddle_category\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\r\n\x05\x63ount\x18\x03 \x01(\x03\x42\x12\n\x10_middle_category\"q\n\x0eOwnedCharacter\x12/\n\tcharacter\x18\x01 \x01(\x0b\x32\x1c.eco2.character.v1.Character\x12.\n\ngranted_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"E\n\tCharacter\x12\x0c\n\x04\x63ode\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x0c\n\x04type\x18\x03 \x01(\t\x12\x0e\n\x06\x64ialog\x18\x04 \x01(\t*O\n\x0cRewardStatus\x12\x1d\n\x19REWARD_STATUS_UNSPECIFIED\x10\x00\x12\x08\n\x04NONE\x10\x01\x12\x0b\n\x07GRANTED\x10\x02\x12\t\n\x05OWNED\x10\x03\x32\xf6\x02\n\x10\x43haracterService\x12\\\n\x0bGrantReward\x12%.eco2.character.v1.GrantRewardRequest\x1a&.eco2.character.v1.GrantRewardResponse\x12Z\n\nRecordScan\x12%.eco2.character.v1.GrantRewardRequest\x1a%.eco2.character.v1.RecordScanResponse\x12P\n\x07GetUser\x12!.eco2.character.v1.GetUserRequest\x1a\".eco2.character.v1.GetUserResponse\x12V\n\tEraseUser\x12#.eco2.character.v1.EraseUserRequest\x1a$.eco2.character.v1.EraseUserResponseb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1d\x61pp/character/character.proto\x12\x11\x65\x63o2.character.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xcc\x01\n\x12GrantRewardRequest\x12\x0f\n\x07user_id\x18\x01 \x01(\t\x12\x0f\n\x07task_id\x18\x02 \x01(\t\x12\x39\n\x0e\x63lassification\x18\x03 \x01(\x0b\x32!.eco2.character.v1.Classification\x12\x11\n\thas_rules\x18\x04 \x01(\x08\x12\x14\n\x0cinsufficient\x18\x05 \x01(\x08\x12\x30\n\x0c\x63ompleted_at\x18\x06 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"\x8a\x01\n\x0e\x43lassification\x12\x16\n\x0emajor_category\x18\x01 \x01(\t\x12\x1c\n\x0fmiddle_category\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\x1b\n\x0eminor_category\x18\x03 \x01(\tH\x01\x88\x01\x01\x42\x12\n\x10_middle_categoryB\x11\n\x0f_minor_category\"\xc2\x01\n\x13GrantRewardResponse\x12/\n\x06status\x18\x01 \x01(\x0e\x32\x1f.eco2.character.v1.RewardStatus\x12/\n\tcharacter\x18\x02 \x01(\x0b\x32\x1c.eco2.character.v1.Character\x12\x19\n\x11\x63\x61talogue_version\x18\x03 \x01(\x03\x12.\n\ndecided_at\x18\x04 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"\x14\n\x12RecordScanResponse\"!\n\x0eGetUserRequest\x12\x0f\n\x07user_id\x18\x01 \x01(\t\"\xa9\x01\n\x0fGetUserResponse\x12/\n\x05scans\x18\x01 \x03(\x0b\x32 .eco2.character.v1.CategoryScans\x12\x35\n\ncharacters\x18\x02 \x03(\x0b\x32!.eco2.character.v1.OwnedCharacter\x12.\n\nlast_visit\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"Z\n\x10\x45raseUserRequest\x12\x0f\n\x07user_id\x18\x01 \x01(\t\x12\x35\n\x11last_completed_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"\x13\n\x11\x45raseUserResponse\"h\n\rCategoryScans\x12\x16\n\x0emajor_category\x18\x01 \x01(\t\x12\x1c\n\x0fmiddle_category\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\r\n\x05\x63ount\x18\x03 \x01(\x03\x42\x12\n\x10_middle_category\"q\n\x0eOwnedCharacter\x12/\n\tcharacter\x18\x01 \x01(\x0b\x32\x1c.eco2.character.v1.Character\x12.\n\ngranted_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"E\n\tCharacter\x12\x0c\n\x04\x63ode\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x0c\n\x04type\x18\x03 \x01(\t\x12\x0e\n\x06\x64ialog\x18\x04 \x01(\t*O\n\x0cRewardStatus\x12\x1d\n\x19REWARD_STATUS_UNSPECIFIED\x10\x00\x12\x08\n\x04NONE\x10\x01\x12\x0b\n\x07GRANTED\x10\x02\x12\t\n\x05OWNED\x10\x03\x32\xf6\x02\n\x10\x43haracterService\x12\\\n\x0bGrantReward\x12%.eco2.character.v1.GrantRewardRequest\x1a&.eco2.character.v1.GrantRewardResponse\x12Z\n\nRecordScan\x12%.eco2.character.v1.GrantRewardRequest\x1a%.eco2.character.v1.RecordScanResponse\x12P\n\x07GetUser\x12!.eco2.character.v1.GetUserRequest\x1a\".eco2.character.v1.GetUserResponse\x12V\n\tEraseUser\x12#.eco2.character.v1.EraseUserRequest\x1a$.eco2.character.v1.EraseUserResponseb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'app.character.character_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
-  _globals['_REWARDSTATUS']._serialized_start=1209
-  _globals['_REWARDSTATUS']._serialized_end=1288
+  _globals['_REWARDSTATUS']._serialized_start=1264
+  _globals['_REWARDSTATUS']._serialized_end=1343
   _globals['_GRANTREWARDREQUEST']._serialized_start=86
   _globals['_GRANTREWARDREQUEST']._serialized_end=290
   _globals['_CLASSIFICATION']._serialized_start=293
@@ -47,15 +47,15 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_GETUSERRESPONSE']._serialized_start=688
   _globals['_GETUSERRESPONSE']._serialized_end=857
   _globals['_ERASEUSERREQUEST']._serialized_start=859
-  _globals['_ERASEUSERREQUEST']._serialized_end=894
-  _globals['_ERASEUSERRESPONSE']._serialized_start=896
-  _globals['_ERASEUSERRESPONSE']._serialized_end=915
-  _globals['_CATEGORYSCANS']._serialized_start=917
-  _globals['_CATEGORYSCANS']._serialized_end=1021
-  _globals['_OWNEDCHARACTER']._serialized_start=1023
-  _globals['_OWNEDCHARACTER']._serialized_end=1136
-  _globals['_CHARACTER']._serialized_start=1138
-  _globals['_CHARACTER']._serialized_end=1207
-  _globals['_CHARACTERSERVICE']._serialized_start=1291
-  _globals['_CHARACTERSERVICE']._serialized_end=1665
+  _globals['_ERASEUSERREQUEST']._serialized_end=949
+  _globals['_ERASEUSERRESPONSE']._serialized_start=951
+  _globals['_ERASEUSERRESPONSE']._serialized_end=970
+  _globals['_CATEGORYSCANS']._serialized_start=972
+  _globals['_CATEGORYSCANS']._serialized_end=1076
+  _globals['_OWNEDCHARACTER']._serialized_start=1078
+  _globals['_OWNEDCHARACTER']._serialized_end=1191
+  _globals['_CHARACTER']._serialized_start=1193
+  _globals['_CHARACTER']._serialized_end=1262
+  _globals['_CHARACTERSERVICE']._serialized_start=1346
+  _globals['_CHARACTERSERVICE']._serialized_end=1720
 # @@protoc_insertion_point(module_scope)

@@ -77,10 +77,12 @@ class GetUserResponse(_message.Message):
     def __init__(self, scans: _Optional[_Iterable[_Union[CategoryScans, _Mapping]]] = ..., characters: _Optional[_Iterable[_Union[OwnedCharacter, _Mapping]]] = ..., last_visit: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class EraseUserRequest(_message.Message):
-    __slots__ = ("user_id",)
+    __slots__ = ("user_id", "last_completed_at")
     USER_ID_FIELD_NUMBER: _ClassVar[int]
+    LAST_COMPLETED_AT_FIELD_NUMBER: _ClassVar[int]
     user_id: str
-    def __init__(self, user_id: _Optional[str] = ...) -> None: ...
+    last_completed_at: _timestamp_pb2.Timestamp
+    def __init__(self, user_id: _Optional[str] = ..., last_completed_at: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class EraseUserResponse(_message.Message):
     __slots__ = ()

@@ -101,9 +101,9 @@ class Decisions:
         """Stores a completed scan's event, once. The reward is decided when the event is consumed."""
         self._recording.commit([self._build_scan_completed_event(request, datetime.now(UTC))], {})
 
-    def erase_user(self, user_id: str) -> None:
+    def erase_user(self, user_id: str, last_completed_at: datetime | None = None) -> None:
         """Deletes the user's decisions, events and all rows derived from them."""
-        erase_user(self._database, user_id)
+        erase_user(self._database, user_id, last_completed_at)
 
     def can_write(self) -> bool:
         """Whether decisions can be written now: the database answers, has the tables and is not read-only."""
@@ -124,14 +124,16 @@ class Decisions:
     def _make_decision(self, request: RewardRequest, catalogue: Snapshot) -> Decision:
         character = find_earned_character(request, catalogue)
         now = datetime.now(UTC)
+        # A worker's clock may be ahead. A grant that predated its scan could also predate an erasure, and be dropped.
+        decided_at = max(now, request.completed_at or now)
         values = {
             "task_id": request.task_id,
             "user_id": request.user_id,
             "catalogue_version": catalogue.version,
-            "decided_at": now,
+            "decided_at": decided_at,
             **(dict.fromkeys(_TEXTS) if character is None else vars(character)),
         }
-        possible = _build_possible_events(self._build_scan_completed_event(request, now), character, now)
+        possible = _build_possible_events(self._build_scan_completed_event(request, now), character, decided_at)
         for _ in range(_TRIES):
             if row := self._deciding.commit(possible, values):
                 return self._withdraw_if_dropped(_decision_from_row(row, request, is_repeated=False), request)

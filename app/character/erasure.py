@@ -22,14 +22,23 @@ _REPAIR_FUTURE_ERASURE = text("""
 """``record_erasure`` never moves the time back, because the clocks of two primaries may differ slightly. A time far in
 the future comes from a wrong clock, and would drop all of the user's scans until it is reached."""
 
+_COVER_LAST_SCAN = text("""
+    UPDATE erasures SET erased_at = :completed_at
+    WHERE user_hash = sha256(convert_to(:user_id, 'UTF8')) AND erased_at < :completed_at
+""")
 
-def erase_user(database: Engine, user_id: str) -> None:
-    """Deletes the user's rows and records the time, in one transaction. Raises SQLAlchemy's errors."""
+
+def erase_user(database: Engine, user_id: str, last_completed_at: datetime | None = None) -> None:
+    """Deletes the user's rows and records the time, in one transaction. Raises SQLAlchemy's errors.
+
+    The recorded time is no earlier than ``last_completed_at``, which comes from a worker's clock.
+    """
     with database.begin() as connection:
         connection.execute(text(f"SET LOCAL statement_timeout = '{_STATEMENT_SECONDS}s'"))
         # This waits for transactions that are writing the user's rows, and blocks later ones.
         connection.execute(select(func.record_erasure(user_id)))
         connection.execute(_REPAIR_FUTURE_ERASURE, {"user_id": user_id})
+        connection.execute(_COVER_LAST_SCAN, {"user_id": user_id, "completed_at": last_completed_at})
         for column in _USER_IDS:
             connection.execute(delete(column.table).where(column == user_id))
 

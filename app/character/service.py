@@ -4,6 +4,7 @@ import logging
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import asdict
+from datetime import UTC, datetime
 from typing import Any
 
 import grpc
@@ -90,7 +91,7 @@ class CharacterService(character_pb2_grpc.CharacterServiceServicer):
         self, request: character_pb2.EraseUserRequest, context: grpc.ServicerContext
     ) -> character_pb2.EraseUserResponse:
         with _handle_call(ERASE_USER, context) as traced:
-            self._decisions.erase_user(read_user_id(request))
+            self._decisions.erase_user(read_user_id(request), _read_last_completion(request))
             traced.set_outcome(grpc.StatusCode.OK.name)
         return character_pb2.EraseUserResponse()
 
@@ -157,3 +158,10 @@ def read_user_id(request: character_pb2.GetUserRequest | character_pb2.EraseUser
         return _USER_ID.validate_python(request.user_id)
     except ValidationError:
         raise RequestRefused(grpc.StatusCode.INVALID_ARGUMENT, "user_id is malformed") from None
+
+
+def _read_last_completion(request: character_pb2.EraseUserRequest) -> datetime | None:
+    try:
+        return request.last_completed_at.ToDatetime(UTC) if request.HasField("last_completed_at") else None
+    except ValueError:
+        raise RequestRefused(grpc.StatusCode.INVALID_ARGUMENT, "last_completed_at is malformed") from None

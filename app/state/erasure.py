@@ -7,6 +7,7 @@ finds scans that an earlier release accepted.
 import json
 from collections.abc import Collection
 from dataclasses import dataclass, field
+from datetime import datetime
 from typing import Any
 from weakref import WeakValueDictionary
 
@@ -18,10 +19,12 @@ from app.state.record import (
     WEBHOOKS,
     WORKER_STEPS,
     Reason,
+    Step,
     encode_error_field,
     erased_scan_key,
     hash_user,
     idempotency_key,
+    last_completion_key,
     photo_key,
     step_key,
     task_key,
@@ -57,14 +60,17 @@ class ErasureStore:
         self._run_id = LuaScript(redis, "run_id")
         self._key_searches = SharedRuns(self._find_keys)
         self._webhook_searches = SharedRuns(self._find_webhooks)
-        self._erasures: WeakValueDictionary[str, SharedRuns[None]] = WeakValueDictionary()
+        self._erasures: WeakValueDictionary[str, SharedRuns[datetime | None]] = WeakValueDictionary()
 
-    async def erase_user(self, user: str) -> None:
-        """Erases a user. Calls that arrive during an erasure of the same user share the next one."""
+    async def erase_user(self, user: str) -> datetime | None:
+        """Erases a user, and returns the latest completion time of their recently erased scans.
+
+        Calls that arrive during an erasure of the same user share the next one.
+        """
         erasures = self._erasures.setdefault(user, SharedRuns(lambda _: self._erase(user)))
-        await erasures.run_for(user)
+        return await erasures.run_for(user)
 
-    async def _erase(self, user: str) -> None:
+    async def _erase(self, user: str) -> datetime | None:
         """Erases the user, and starts again after a failover, because a SCAN cursor is valid on one server only.
 
         The final check is a script, so it also waits until the replicas have all deletions.
@@ -77,17 +83,25 @@ class ErasureStore:
             await self._erase_webhooks(user)
             before = after
             after = await self._run_id()
+        completed_at: Any = await self._redis.get(last_completion_key(user))
+        return datetime.fromisoformat(completed_at.decode()) if completed_at else None
 
     async def _erase_keys(self, user: str) -> None:
         found = (await self._key_searches.run_for(user))[user]
         for keys in split_into_batches(found.idempotency_keys):
             await self._redis.delete(*keys)
         for scans in split_into_batches(found.languages.items()):
-            await self._erase_scans(self._build_erase_call(task_id, language) for task_id, language in scans)
+            await self._erase_scans(self._build_erase_call(user, task_id, language) for task_id, language in scans)
 
-    def _build_erase_call(self, task_id: str, language: Language) -> tuple[Keys, dict[str, object]]:
+    def _build_erase_call(self, user: str, task_id: str, language: Language) -> tuple[Keys, dict[str, object]]:
         contents = [photo_key(task_id), *(step_key(task_id, step) for step in WORKER_STEPS)]
-        keys: Keys = {"task": task_key(task_id), "mark": erased_scan_key(task_id), "contents": contents}
+        keys: Keys = {
+            "task": task_key(task_id),
+            "mark": erased_scan_key(task_id),
+            "contents": contents,
+            "answer": step_key(task_id, Step.ANSWER),
+            "last_completion": last_completion_key(user),
+        }
         error = json.dumps(encode_error_field(Reason.ERASED, language), ensure_ascii=False)
         return keys, {"error": error, "ttl": self._mark_seconds}
 

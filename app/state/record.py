@@ -85,6 +85,11 @@ def user_webhooks_key(user_hash: str) -> str:
     return f"user-webhooks:{user_hash}"
 
 
+def last_completion_key(user: str) -> str:
+    """Returns the key with the latest completion time of the user's erased scans."""
+    return f"last-completion:{hash_user(user)}"
+
+
 def worker_heartbeat_key(owner: str) -> str:
     """Returns a worker's heartbeat key. The worker's leases are void once it expires."""
     return f"worker:{owner}"

@@ -206,6 +206,17 @@ def test_only_scans_after_an_erasure_are_rewarded(
     assert decisions.decide(new_scan(user), catalogue).reward.status is GRANTED
 
 
+def test_erasure_separates_the_scans_of_a_worker_whose_clock_is_ahead(
+    database: Engine, decisions: Decisions, catalogue: Snapshot, user: str
+) -> None:
+    ahead = datetime.now(UTC) + 60 * MINUTE
+    decisions.erase_user(user, ahead)
+    assert decisions.decide(new_scan(user, completed_at=ahead), catalogue).reward.status is NONE
+    assert not list_tables_with_user(database, user)
+    assert decisions.decide(new_scan(user, completed_at=ahead + MINUTE), catalogue).reward.status is GRANTED
+    assert list_tables_with_user(database, user) == {"events", "reward_decisions", "my_scans", "user_characters"}
+
+
 def test_future_dated_erasure_is_logged_and_repaired_by_the_next(
     database: Engine, decisions: Decisions, catalogue: Snapshot, user: str, caplog: pytest.LogCaptureFixture
 ) -> None:

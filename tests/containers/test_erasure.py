@@ -1,12 +1,13 @@
 """An erased user is removed from every store, and late messages do not restore their data."""
 
+import json
 import subprocess
 import sys
 import uuid
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import httpx
@@ -26,7 +27,7 @@ from app.events.saving import save_ownerships, save_user_characters
 from app.events.store import resend_events
 from app.rules import RECYCLABLE
 from app.settings import PostgresSettings
-from app.state.record import WEBHOOKS
+from app.state.record import WEBHOOKS, Step, step_key
 from lab.clients.rewards import RewardRows
 from tests.common.clients import Broker, ModelControl, Scans, wait_for
 from tests.common.releases import POSTGRES_FORMATS
@@ -245,6 +246,25 @@ def test_future_dated_erasure_blocks_rewards_until_repeated(
     assert "erasure is dated in the future" in application.logs(CHARACTER)
     assert erase(scans, user).status_code == 204
     earn_character(application, user)
+
+
+def test_erasure_drops_the_late_reward_of_a_worker_whose_clock_is_ahead(
+    application: Application, scans: Scans, rows: RewardRows
+) -> None:
+    user = rows.user_id_at(0)
+    ahead = datetime.now(UTC) + timedelta(hours=9)
+    task = scans.submit_url(CAN, user=user)
+    scans.settle(task)
+    with application.redis() as redis:
+        answer = step_key(task, Step.ANSWER)
+        output = json.loads(redis.hget(answer, "output"))
+        redis.hset(answer, "output", json.dumps(output | {"completed_at": ahead.isoformat()}))
+    with closing(CharacterClient("127.0.0.1", application.port(CHARACTER, GRPC_PORT), timeout_seconds=20)) as client:
+        # The second erasure finds no scan in Redis.
+        for _ in range(2):
+            assert erase(scans, user).status_code == 204
+            assert client.grant_reward(paper_request(user, ahead)).status is RewardStatus.NONE
+    assert rows_with(application, user) == {}
 
 
 def test_batch_keeps_only_grants_made_after_erasure(

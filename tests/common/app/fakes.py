@@ -226,7 +226,7 @@ class FakeUsers:
             raise self.fault
         return self.known.get(user_id, character_pb2.GetUserResponse())
 
-    async def erase_user(self, user_id: str) -> None:
+    async def erase_user(self, user_id: str, last_completed_at: object) -> None:
         if self.fault:
             raise self.fault
         self.known.pop(user_id, None)

@@ -55,7 +55,7 @@ class FakeDecisions:
     )
     questions: list[RewardRequest] = field(default_factory=list)
     recorded: list[RewardRequest] = field(default_factory=list)
-    erased: list[str] = field(default_factory=list)
+    erased: list[tuple[str, datetime | None]] = field(default_factory=list)
 
     def decide(self, question: RewardRequest, catalogue: Snapshot) -> Decision:
         self.questions.append(question)
@@ -68,8 +68,8 @@ class FakeDecisions:
         if isinstance(self.answer, Exception):
             raise self.answer
 
-    def erase_user(self, user_id: str) -> None:
-        self.erased.append(user_id)
+    def erase_user(self, user_id: str, last_completed_at: datetime | None) -> None:
+        self.erased.append((user_id, last_completed_at))
 
     def user(self, user_id: str) -> User:
         return USERS.get(user_id, NOBODY)
@@ -185,7 +185,10 @@ def test_erase_user_erases_only_a_valid_user(service: Service) -> None:
         erase(character_pb2.EraseUserRequest(user_id="u1"), timeout=30)
         with pytest.raises(grpc.RpcError, match="INVALID_ARGUMENT"):
             erase(character_pb2.EraseUserRequest(), timeout=30)
-    assert service.decisions.erased == ["u1"]
+        erase(character_pb2.EraseUserRequest(user_id="u2", last_completed_at=NOW), timeout=30)
+        with pytest.raises(grpc.RpcError, match="last_completed_at is malformed"):
+            erase(character_pb2.EraseUserRequest(user_id="u3", last_completed_at={"seconds": 2**60}), timeout=30)
+    assert service.decisions.erased == [("u1", None), ("u2", NOW)]
 
 
 def test_expired_call_does_not_reach_the_database(catalogue: Catalogue) -> None:
