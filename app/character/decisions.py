@@ -149,7 +149,7 @@ class Decisions:
         if erased_at is not None and erased_at > datetime.now(UTC):
             logger.warning(
                 "The reward was dropped because the user's erasure is dated in the future (%s). "
-                "Correct the clocks, then erase the user again.",
+                "To repair it, see docs/how-to/erase-a-user.md.",
                 erased_at.isoformat(timespec="seconds"),
             )
         return replace(decision, reward=replace(decision.reward, status=RewardStatus.NONE, character=None))
