@@ -27,6 +27,8 @@ ANNOUNCEMENTS = {
     "cycle": (Cause.EXPIRY_CYCLE, Cause.LIMIT_CYCLE, Cause.REJECTION_LOOP, Cause.NO_ROUTE),
 }
 """The causes that announce each way in which the broker drops a message."""
+_LIMITS = {"expired": "message-ttl", "delivery limit": "delivery-limit"}
+"""These ways share a cause, but a finding about one limit does not announce the other."""
 _ROUTING = ("no route", "cycle")
 """These need a finding only if they leave no copy of the message."""
 
@@ -54,7 +56,7 @@ class Fates:
     def __init__(self, model: VhostModel) -> None:
         self.model = model
         self._router = Router(model)
-        self._announced = {(problem.cause, problem.name) for problem in list_problems(model)}
+        self._problems = list(list_problems(model))
         self._fed = {
             settings[key]
             for settings in model.settings.values()
@@ -78,8 +80,12 @@ class Fates:
         return not _can_vanish(*self._explore(publication, is_brief=True), lambda _: True)
 
     def is_announced(self, drop: Drop) -> bool:
-        causes = ANNOUNCEMENTS.get(drop.way, ())
-        return any((cause, queue.name) in self._announced for cause in causes for queue in drop.queues)
+        names = {queue.name for queue in drop.queues}
+        return any(
+            problem.cause is not Cause.DROPPED_AT_LIMIT or problem.root == _LIMITS[drop.way]
+            for problem in self._problems
+            if problem.name in names and problem.cause in ANNOUNCEMENTS.get(drop.way, ())
+        )
 
     def list_drops(self, queue: Queue) -> set[Drop]:
         """Returns the ways in which the queue itself drops a message that it has accepted."""
